@@ -14,10 +14,10 @@ import Testing
     private let names = LogNames(stem: "appendonly.aof")
     private let record = Array("*1\r\n$8\r\nFLUSHALL\r\n".utf8)
 
-    private func folder() -> LogFolder { LogFolder(name: "appendonlydir", names: names, disk: disk) }
+    private func folder() -> AOFFolder { AOFFolder(name: "appendonlydir", names: names, disk: disk) }
 
     /// What the next start decides.
-    private func start(_ folder: LogFolder) throws -> AOFStart? {
+    private func start(_ folder: AOFFolder) throws -> AOFStart? {
         var settings = Settings(SettingsStore())
         settings.log.isOn = true
         return AOFStart.prepare(settings, folder, disk, try quiet())
@@ -133,7 +133,7 @@ import Testing
     }
 
     /// Everything is there, and the folder's last sync fails.
-    private func failToBegin(_ folder: LogFolder) throws -> LogFolder.Increment {
+    private func failToBegin(_ folder: AOFFolder) throws -> AOFFolder.Increment {
         try folder.takeFromDisk()
         let increment = try folder.beginIncrement(hasChecksums: true, isProvisional: true)
         let base = folder.nextBase(isSnapshot: true)

@@ -53,7 +53,7 @@ final class SnapshotBench {
             guard let shard = Shard(memory) else { throw NoShard() }
             let snapshots = Snapshots(
                 core: CoreID(index), coreCount: count, status: status, settings: settings,
-                aofFolder: LogFolder(name: "aof", names: LogNames(stem: "aof"), disk: disk), disk: disk,
+                aofFolder: AOFFolder(name: "aof", names: LogNames(stem: "aof"), disk: disk), disk: disk,
                 logger: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() })
             cores.append(Core(snapshots, shard, SimulatedRing(world, core: index)))
         }

@@ -11,7 +11,7 @@ package enum StartCheck {
     package static func obstacle(_ settings: Settings, isInUse: Bool, load: (TrialLoad) -> String?) -> String?
     {
         let disk = SystemDisk()
-        let folder = LogFolder(
+        let folder = AOFFolder(
             name: settings.log.folderName, names: LogNames(stem: settings.log.fileName), disk: disk)
         if settings.log.isOn, isInUse {
             do throws(DiskError) { _ = try disk.list(folder.path) } catch {

@@ -4,10 +4,10 @@ import Hooks
 /// What one core says about the AOF for INFO.
 package struct AOFReport: Sendable {
     package var isOn = false
-    /// Clients are served and the AOF is to be on, but their writes are in none yet, or in one without its first base.
+    /// `appendonly` is yes and loading is over, but the AOF has not started yet or still lacks its first base file.
     var isAwaited = false
     var refusal: Int32 = 0
-    /// Bytes that the kernel has not taken.
+    /// Bytes that have not been written to the file yet (`aof_buffer_length`).
     package var pendingBytes = 0
     var isSyncing = false
     var delayedSyncs: UInt64 = 0
@@ -44,7 +44,7 @@ extension AOFState {
             || point === shared.syncPoint && settings.policy != .never && !isSuspended
     }
 
-    /// Whether they do now.
+    /// Whether replies to writes are waiting for a stalled AOF write or fsync right now.
     package var isStalled: Bool {
         shared.writePoint.stalledSeconds != nil
             || shared.syncPoint.stalledSeconds != nil && holdsWrites(whileStalledAt: shared.syncPoint)
@@ -62,13 +62,14 @@ extension AOFState {
 }
 
 extension SharedAOF {
-    /// Redis's fields of INFO persistence. `aof_last_cow_size` is what a rewrite held beside the data.
-    /// - Parameter measuresFiles: whether to ask the disk for the current size, instead of taking that of the last second.
+    /// Redis's fields of INFO persistence. `aof_last_cow_size` is the peak extra memory of the last rewrite.
+    /// - Parameter measuresFiles: whether to read the files' current size from the disk, instead of using the last second's value.
     package func persistenceLines(_ cores: [AOFReport], measuresFiles: Bool, nowSeconds: Int64) -> InfoLines {
         let started = statistics.startedSeconds.load(ordering: .relaxed)
         let failures = statistics.failures.load(ordering: .relaxed)
         let (isOn, isRewriting) = (cores.allSatisfy(\.isOn), started >= 0)
-        // A client that has switched the AOF on polls the first three fields, and takes "nothing to come" for "it has begun".
+        // After switching the AOF on, clients poll the first three fields, and take "no rewrite running or scheduled" to mean that
+        // the AOF is complete. So an AOF that is still awaited must show as scheduled.
         let isScheduled =
             isRewriteScheduled.load(ordering: .relaxed) || !isRewriting && cores.contains(where: \.isAwaited)
         var info = InfoLines()
@@ -97,7 +98,7 @@ extension SharedAOF {
     /// `log_commit_method` of INFO.
     package var commitMethod: CommitMethod { commitsByWrite.load(ordering: .relaxed) ? .write : .sync }
 
-    /// How far a start from the AOF has got, base and increments as one; nil while no AOF is being loaded.
+    /// The progress of loading the AOF, over the base and incremental files together; nil while no AOF is being loaded.
     package func loadFigures(_ snapshots: SnapshotStatus, nowSeconds: Int64) -> LoadFigures? {
         let started = loadStartedSeconds.load(ordering: .relaxed)
         guard started >= 0 else { return nil }

@@ -10,11 +10,11 @@ package struct AOFSettings: Sendable {
     var writesInBackground = false
     var hasChecksums = true
     var usesSnapshotBase = true
-    /// Nil: found out by a probe.
+    /// `aof-commit-method`; nil to time both methods and use the faster one.
     var commitMethod: CommitMethod?
     var rewritePercentage = 100
     var rewriteBytesMin = 64 << 20
-    /// Bytes that the disk has not taken, beyond which writes wait for it.
+    /// With more unwritten AOF bytes than this, write commands wait for the disk.
     package var backlogBytesMax = 64 << 20
 
     package init() {}

@@ -12,14 +12,14 @@ package struct AOFAsker: Sendable {
 /// What the writer does when a rewrite is over.
 package struct RewriteSequel: Sendable {
     let hasFailed: Bool
-    /// The rewrite was to begin the AOF, and failed for another reason than being cancelled.
+    /// The rewrite was to create the AOF's first base file, and failed without having been cancelled.
     let cannotBegin: Bool
     let endsAOF: Bool
 }
 
 // A rewrite from its request to its end (see `AOFRewrite`). On the first core unless said otherwise.
 extension AOFState {
-    /// BGREWRITEAOF, on any core. It replies once there are files to go on in.
+    /// BGREWRITEAOF, on any core. A rewrite that starts replies once its incremental file exists.
     package mutating func askForRewrite(_ pending: PendingReply) {
         actions.append(.send(.rewrite(for: AOFAsker(core: core, pending: pending)), to: .first))
     }
@@ -55,15 +55,16 @@ extension AOFState {
 
     // MARK: Beginning
 
-    /// Begins a rewrite; no job may be under way. This also begins an AOF that was off, and only that blocks or throws.
-    /// - Parameter asker: hears whether the rewrite has begun, unless this throws.
+    /// Starts a rewrite; no snapshot job may be running. If the AOF was off, this also starts the AOF, and only then can it block or
+    /// throw.
+    /// - Parameter asker: the client that is told whether the rewrite has started, unless this throws.
     mutating func startRewrite(for asker: AOFAsker? = nil, in node: NodeCircumstances) throws(DiskError) {
         let begins = !writer.takesRecords
         shared.isRewriteScheduled.store(false, ordering: .relaxed)
         shared.statistics.lastTrySeconds.store(node.moment.instant.seconds, ordering: .relaxed)
         defer { shared.awaitsBeginning.store(false, ordering: .relaxed) }
         let rewrite = begins ? try createFirstFiles() : nextRewrite(begins: false)
-        // Before clients are served nothing is acknowledged that could be lost.
+        // Until clients are served, no write is acknowledged, so none can be lost for lack of a base file.
         shared.isBeginning.store(begins && node.isServing, ordering: .relaxed)
         shared.statistics.startedSeconds.store(node.moment.now.rawValue / 1000, ordering: .relaxed)
         actions.request(.beginJob(rewrite))
@@ -88,7 +89,8 @@ extension AOFState {
             begins: begins)
     }
 
-    /// The AOF is off: its folder may have changed since, and its files do not count yet.
+    /// Creates the provisional incremental file of a new AOF. The directory is read again, as `dir` may have changed while the AOF
+    /// was off.
     private func createFirstFiles() throws(DiskError) -> AOFRewrite {
         do throws(DiskError) {
             try shared.folder.takeFromDisk()
@@ -103,7 +105,8 @@ extension AOFState {
         }
     }
 
-    /// - Parameter job: the rewrite's own, which cannot end before it has a file.
+    /// Continues the rewrite once the disk thread has created its incremental file, or has failed to.
+    /// - Parameter job: the rewrite's snapshot job, which cannot end before it has a file.
     mutating func incrementCreated(_ failure: DiskError?, for asker: AOFAsker?, job: SnapshotJob?) {
         guard let failure else { return openBase(for: asker) }
         job?.fail("no new files in \(shared.folder.path)", failure)
@@ -112,17 +115,18 @@ extension AOFState {
         actions.request(.endJob)
     }
 
-    /// The writes after the snapshot point have their file; the base gets its own.
+    /// Opens the new base file, now that the incremental file exists, and reports that the rewrite has started.
     private mutating func openBase(for asker: AOFAsker?) {
         actions.request(.openBase)
         reply(to: asker) { $0.status("Background append only file rewriting started") }
         logger.notice("Background append only file rewriting started")
     }
 
-    /// At the snapshot point: later writes go to the new increment. All shards are held, and the journal has been read.
+    /// At the snapshot point: later writes go to the new incremental file. All shards are held, and the journal has been read.
     package mutating func snapshotPointReached(of rewrite: AOFRewrite, _ job: SnapshotJob, at now: Instant) {
         takeWriterBack()
-        // Its files would go on behind the old base, without what has been changed since.
+        // The AOF was switched off after this rewrite started. The manifest lists the new incremental file after the old base file,
+        // so writing to it would leave a gap: the writes made since the switch-off.
         guard rewrite.begins || writer.takesRecords else { return job.fail("the log has been switched off") }
         switchFile(to: rewrite.increment, at: now)
         if rewrite.begins {
@@ -134,7 +138,7 @@ extension AOFState {
 
     // MARK: Ending
 
-    /// The base has its name: the manifest follows. Ends with `Request.baseCommitted`.
+    /// Updates the manifest on the disk thread, once the new base file has its final name. Ends with `Request.baseCommitted`.
     package mutating func commitBase(of rewrite: AOFRewrite) {
         let (folder, thread) = (shared.folder, shared.manifestThread)
         actions.append(
@@ -154,18 +158,19 @@ extension AOFState {
         case .success(let replaced):
             let bytes = measureFiles()
             shared.statistics.baseBytes.store(bytes, ordering: .relaxed)
-            // A writer that is stuck holds on to its old file, and so to the disk space, until it has written the rest.
+            // A writer that cannot write keeps its old file open until the rest is written, so removing that file would free no disk
+            // space. Truncating it does.
             if refusal != 0 { empty(replaced.filter { $0.kind == .increment }) }
         case .failure: giveUpIfManifestIsLost()
         }
         actions.request(.baseCommitted(outcome.map { $0.map { folder.path(of: $0.name) } }))
     }
 
-    /// Frees the space of increments. Not that of a base, which may be the snapshot file under a second name.
+    /// Truncates replaced incremental files to free their disk space. Never pass a base file: it may be a hard link to the RDB file.
     private func empty(_ increments: [LogManifest.File]) {
         for file in increments {
             let path = shared.folder.path(of: file.name)
-            // A hard link is somebody's backup.
+            // Another hard link may be a backup, which truncation would destroy.
             if FileRepair.hasOtherNames(path) { continue }
             do throws(DiskError) {
                 try shared.folder.disk.truncate(path, to: 0)
@@ -175,25 +180,25 @@ extension AOFState {
         }
     }
 
-    /// The rewrite's job is over, well or badly.
+    /// Called when the rewrite's snapshot job has succeeded, failed or been cancelled.
     package mutating func jobEnded(of rewrite: AOFRewrite, _ job: SnapshotJob, in node: NodeCircumstances) {
         recordEnd(of: job, at: node.moment.instant)
         let hasFailed = job.failure != nil
         shared.isBeginning.store(false, ordering: .relaxed)
         if hasFailed, rewrite.begins { shared.folder.dropProvisional(logger) }
         let cannotBegin = rewrite.begins && hasFailed && !job.isGivenUp
-        // BGREWRITEAOF under `appendonly no` makes a base, and no more.
+        // With `appendonly no`, BGREWRITEAOF writes a base file, and the AOF is then off again.
         let endsAOF = hasFailed && rewrite.begins || !settings.isOn
         let sequel = RewriteSequel(hasFailed: hasFailed, cannotBegin: cannotBegin, endsAOF: endsAOF)
         actions.append(.send(.rewriteEnded(sequel), to: .first))
-        // This covers an AOF that was to begin when this job was over.
+        // If the AOF was waiting for this job to end, this rewrite has already started it.
         if writer.takesRecords { shared.awaitsBeginning.store(false, ordering: .relaxed) }
         guard rewrite.begins else { return }
-        // A write that belongs in an AOF and would be in none must not be acknowledged.
+        // `appendonly` is yes but there is no AOF: refuse writes, since a crash would lose them after they were acknowledged.
         if cannotBegin, let errno = job.failure?.errno, settings.isOn {
             refuseWrites(errno: errno, at: node.moment.instant)
         }
-        // Clients may have waited for the first base.
+        // At startup, clients may have been waiting for the first base file.
         if !node.isServing { actions.request(.beginServing) }
     }
 
@@ -221,11 +226,12 @@ extension AOFState {
         if sequel.cannotBegin { dismissSyncWaiters() }
         if sequel.endsAOF { end() } else if !sequel.hasFailed { takeNewBase(at: now) }
         answerSyncWaiters()
-        // No refusal could end while the first base was missing.
+        // `followRefusal` keeps refusing writes while the first base file is missing, so every core must check again.
         actions.append(.broadcast(.checkRefusal))
     }
 
-    /// What could not be synced in earlier files is in the new base. What the present file has got since is not.
+    /// Recovers from a failed fsync of an earlier file, whose data the new base file now holds. A failed fsync of the current file
+    /// remains a failure, because the base file lacks the writes after the snapshot point.
     private mutating func takeNewBase(at now: Instant) {
         writer.awaitsBase = false
         if case .syncFailed = writer.stream.condition, writer.isSettled, writer.unsyncedPath != writer.path {

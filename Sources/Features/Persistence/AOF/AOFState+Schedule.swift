@@ -9,21 +9,21 @@ extension AOFState {
         shared.isRewriteScheduled.load(ordering: .relaxed) || shared.awaitsBeginning.load(ordering: .relaxed)
     }
 
-    /// Once a second: begins the AOF if it is to be on and is not, and a rewrite if the AOF has grown enough or one has been asked for,
-    /// with or without an AOF.
+    /// Called once a second. Starts the AOF if `appendonly` is yes and it is not running. Starts a rewrite if the AOF has grown
+    /// enough, or if one is scheduled, even with the AOF off.
     /// - Parameter dataBytes: the memory that all shards use.
     package mutating func rewriteIfDue(in node: NodeCircumstances, dataBytes: Int) {
         guard node.job == nil, !node.isStopping, !node.isLoading,
             settings.isOn || shared.isRewriteScheduled.load(ordering: .relaxed)
         else { return }
         let seconds = node.moment.instant.seconds - shared.statistics.lastTrySeconds.load(ordering: .relaxed)
-        // An AOF that could not begin has left no files: it is tried every few seconds, since writes wait for it.
+        // A failed attempt to start the AOF leaves no files, and writes are refused meanwhile: retry every few seconds, without backoff.
         let failures = shared.statistics.failures.load(ordering: .relaxed)
         let pause = RewriteRule.pause(
             afterFailures: writer.isOn ? failures : min(failures, 1), refusesWrites: refusal != 0)
         if seconds < pause, !shared.awaitsBeginning.load(ordering: .relaxed) { return }
         guard writer.isOn else { return tryRewrite(in: node) }
-        // The AOF begins anew when it has ended.
+        // An AOF that is closing must finish first; a later call starts the new one.
         guard !writer.isEnding else { return }
         let bytes = measureFiles()
         guard let reason = reasonToRewrite(bytes, dataBytes: dataBytes, after: seconds) else { return }
@@ -34,13 +34,13 @@ extension AOFState {
     /// Why an AOF of so many bytes is to be rewritten, as the end of a sentence; nil if it is not.
     private func reasonToRewrite(_ bytes: Int, dataBytes: Int, after seconds: Int64) -> String? {
         if shared.isRewriteScheduled.load(ordering: .relaxed) { return "that was scheduled" }
-        // After a failed sync only new files help. If the sync was of new files, the disk gets a pause.
+        // Only a rewrite recovers from a failed fsync. Pause between attempts, in case the fsync of the new files fails too.
         if refusal != 0, seconds >= RewriteRule.pauseSeconds, case .syncFailed = writer.stream.condition {
             return "because its disk has failed"
         }
-        // Each start, and each rewrite that fails, adds an increment.
+        // Each start, and each failed rewrite, adds an incremental file.
         let generations = shared.folder.manifest.generationCount
-        if generations > LogFolder.generationsMax { return "of \(generations) generations of files" }
+        if generations > AOFFolder.generationsMax { return "of \(generations) generations of files" }
         let rule = RewriteRule(percentage: settings.rewritePercentage, bytesMin: settings.rewriteBytesMin)
         let baseBytes = shared.statistics.baseBytes.load(ordering: .relaxed)
         return rule.reason(bytes: bytes, baseBytes: baseBytes, dataBytes: dataBytes, after: seconds)
@@ -50,8 +50,8 @@ extension AOFState {
         do throws(DiskError) {
             try startRewrite(in: node)
         } catch {
-            // The reason has been logged, and the next attempt is some seconds away. Without an AOF no write may be acknowledged
-            // that belongs in it.
+            // The error has been logged, and the next attempt is some seconds away. If `appendonly` is yes but there is no AOF,
+            // refuse writes, since a crash would lose them after they were acknowledged.
             guard settings.isOn, !writer.isOn else { return }
             shared.startRefusal.store(error.errno, ordering: .relaxed)
             actions.append(.broadcast(.checkRefusal))
@@ -60,8 +60,8 @@ extension AOFState {
 
     // MARK: Switching on and off
 
-    /// `CONFIG SET appendonly yes`, on any core. The first begins the AOF at once if no job is under way and no AOF is ending,
-    /// else when that is over (`rewriteIfDue`).
+    /// `CONFIG SET appendonly yes`, on any core. The first core starts the AOF at once, unless a snapshot job is running or the
+    /// previous AOF is still closing; in that case `rewriteIfDue` starts it afterwards.
     package mutating func begin(in node: NodeCircumstances) throws(DiskError) {
         guard core == .first, settings.isOn, !writer.takesRecords, !node.isStopping, !node.isLoading else {
             return
@@ -79,29 +79,29 @@ extension AOFState {
         guard !settings.isOn else { return }
         shared.startRefusal.store(0, ordering: .relaxed)
         guard !writer.isOn else { return end() }
-        // There is to be no AOF, and so none that cannot be written.
+        // `appendonly` is no and the AOF is closed, so earlier AOF errors must no longer refuse writes.
         dismissSyncWaiters()
         shared.status.refusal.store(0, ordering: .relaxed)
         followRefusal()
         actions.append(.broadcast(.checkRefusal))
     }
 
-    /// Later writes do not go to the AOF; what is in the journal is still written.
+    /// Switches the AOF off. Later writes do not go to it; those already in the journal are still written.
     mutating func end() {
         takeWriterBack()
         guard writer.takesRecords, writer.standing != .gaveUp else { return }
         shared.isRewriteScheduled.store(false, ordering: .relaxed)
         actions.request(.closeCursor)
         writer.isEnding = true
-        // The step that begins another AOF comes from this core too, so these messages arrive before it.
+        // This core also sends the step that starts the next AOF, so these messages arrive first and cannot stop that one.
         actions.request(.stopFeeding)
         for other in 1..<coreCount { actions.append(.send(.stopFeeding, to: CoreID(other))) }
     }
 
     // MARK: Full sync
 
-    /// A replica's data is about to be replaced. The AOF ends, and begins with a rewrite when loading is over; a restart
-    /// before that finds the old data. Called on every core, in a step on all shards.
+    /// A full sync is about to replace this replica's data. Closes the AOF; a rewrite starts a new one after the load, and a restart
+    /// before then finds the old data. Called on every core, in a step on all shards.
     package mutating func stopForFullSync(job: SnapshotJob?) {
         guard core == .first else { return }
         if let job, job.rewrite != nil {

@@ -15,7 +15,7 @@ package struct WaitAOF: Sendable {
     /// False if the command only asks how far the writes have got.
     package var waits: Bool { local > 0 || replicas > 0 }
 
-    /// How many AOFs have the writes: this node's, and those of replicas.
+    /// Writes WAITAOF's reply: whether this node has fsynced the writes, and how many replicas have.
     package static func write(isSynced: Bool, replicas: Int, to reply: inout ReplyWriter) {
         reply.array(2)
         reply.integer(isSynced ? 1 : 0)
@@ -33,9 +33,10 @@ package struct AOFWait {
     var isSynced = false
 }
 
-/// The first core's note of a WAITAOF on core `origin`.
+/// The first core's record of a WAITAOF on core `origin`.
 struct SyncWaiter {
-    /// What has to be on the disk. Nil if that will not be in this AOF, but in the first base of the next.
+    /// The position in the AOF's stream up to which data must be fsynced. Nil if this AOF is closing, so that the writes will be in
+    /// the first base file of the next one.
     let end: UInt64?
     let origin: CoreID
     let wait: UInt64
@@ -47,7 +48,7 @@ extension AOFState {
     private static let isDisabled: StaticString =
         "ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."
 
-    /// Whether the node has an AOF, or will: it may begin later than the command that switched it on is answered.
+    /// Whether the AOF is on or about to be: it may start after `CONFIG SET appendonly yes` has replied.
     private func expectsAOF(isFeeding: Bool) -> Bool { isFeeding || settings.isOn }
 
     /// Nil if the command is refused; `reply` then says why.
@@ -88,7 +89,7 @@ extension AOFState {
     /// Whether `endWaits` needs the replicas' acknowledgements.
     package var waitsForReplicas: Bool { waits.values.contains { $0.wanted.replicas > 0 } }
 
-    /// Ends the waits that are met or whose time is over; and, when the node stops, those for replicas.
+    /// Ends the waits that are satisfied or have timed out. When the node stops, also ends those that wait for replicas.
     package mutating func endWaits(
         _ offsets: AcknowledgedOffsets, isReplica: Bool, isStopping: Bool, at now: Instant
     ) {
@@ -126,7 +127,7 @@ extension AOFState {
         }
     }
 
-    /// The first core has put on the disk what a WAITAOF of this core asked for.
+    /// The first core reports that the writes of this core's WAITAOF `number` have been fsynced.
     mutating func waitIsSynced(_ number: UInt64) {
         waits[number]?.isSynced = true
         if waits[number]?.wanted.replicas == 0 { endWait(number) }
@@ -164,7 +165,8 @@ extension AOFState {
         syncForWaitsThatAreRead()
     }
 
-    /// A WAITAOF gets its place in the AOF's stream once the writer has read all that was reserved before it.
+    /// Requests an fsync for each WAITAOF whose writes the writer has now read from the journal. Only then is their end in the AOF's
+    /// stream known.
     mutating func syncForWaitsThatAreRead() {
         while let (position, origin, wait) = unreadWaits.first, hasRead(upTo: position) {
             unreadWaits.removeFirst()
@@ -174,7 +176,8 @@ extension AOFState {
         }
     }
 
-    /// Tells the waiters whose writes are on the disk. None while the AOF has no base: its records alone restore nothing.
+    /// Notifies the waiters whose writes have been fsynced. Notifies none before the first base file is complete, because an
+    /// incremental file alone cannot restore the data.
     mutating func answerSyncWaiters() {
         guard writer.isOn, !writer.awaitsBase else { return }
         let synced = writer.stream.synced
@@ -190,13 +193,14 @@ extension AOFState {
         if let end = waiting.last?.end { writer.stream.wantSync(upTo: end) }
     }
 
-    /// The AOF ends. If there is to be another, the waiters wait for its first base, which has all that was to be in this one.
+    /// Called when the AOF closes. If `appendonly` is yes again, the waiters wait for the next AOF's first base file, which will hold
+    /// their writes. Otherwise they are dismissed.
     mutating func carryOverSyncWaiters() {
         guard settings.isOn else { return dismissSyncWaiters() }
         syncWaiters = syncWaiters.map { SyncWaiter(end: 0, origin: $0.origin, wait: $0.wait) }
     }
 
-    /// There is no AOF to wait for.
+    /// Tells all waiters that there is no AOF to wait for.
     mutating func dismissSyncWaiters() {
         for waiter in syncWaiters { actions.append(.send(.ended(wait: waiter.wait), to: waiter.origin)) }
         syncWaiters = []

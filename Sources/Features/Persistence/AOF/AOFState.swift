@@ -6,17 +6,17 @@ import Reactor
 
 /// One core's part in the append-only file. Lives on that core.
 ///
-/// The first core opens the files, runs rewrites and leads the start. Every core writes the file (`SharedWriter`), replays its
-/// own keys, keeps its own clients in WAITAOF, and refuses writes while the file cannot be written. Which replies may
-/// leave is published in `AOFStatus`.
+/// The first core opens the files, runs rewrites and coordinates the start. Every core writes the file (`SharedWriter`), replays its
+/// own keys, tracks its own clients in WAITAOF, and refuses writes while the file cannot be written. `AOFStatus` tells all cores
+/// which replies may be sent.
 package struct AOFState: ~Copyable {
-    /// What the AOF says to itself on another core, or to this one a little later.
+    /// A message to the `AOFState` of another core, or to this one for later.
     package enum Message: Sendable {
         /// To the first core: BGREWRITEAOF.
         case rewrite(for: AOFAsker)
-        /// From the disk thread: the increment of a rewrite has been created, or could not be.
+        /// From the disk thread: a rewrite's incremental file has been created, or could not be.
         case incrementCreated(failure: DiskError?, for: AOFAsker?)
-        /// From the disk thread: the manifest names the new base in place of these files.
+        /// From the disk thread: the manifest lists the new base file in place of these files, or could not be replaced.
         case baseReplaced(Result<[LogManifest.File], DiskError>)
         /// From the first core to itself, after a rewrite.
         case rewriteEnded(RewriteSequel)
@@ -31,19 +31,19 @@ package struct AOFState: ~Copyable {
         /// To the first core: WAITAOF on core `origin` waits for all writes so far.
         case awaitSync(origin: CoreID, wait: UInt64)
         case synced(wait: UInt64)
-        /// The AOF has ended, perhaps without what that WAITAOF asked for.
+        /// The AOF has been closed or could not start, so the writes of that WAITAOF may not have been fsynced.
         case ended(wait: UInt64)
 
         case beginReplay(ReplayJob)
         /// A batch has been queued for this core.
         case continueReplay
-        /// To the first core: all cores are through, or one has failed.
+        /// To the first core: all cores have finished the replay, or one has failed.
         case replayEnded(failure: String?)
         /// Keys may expire again.
         case allowExpiry
-        /// No AOF could begin: writes are refused, and keys may expire again.
+        /// The AOF could not be started: writes are refused, and keys may expire again.
         case startRefused
-        /// The step on all shards with which writes begin to go to the AOF after a start, and its end.
+        /// At startup: the step on all shards from which writes go to the AOF, and the message that this step is done.
         case startFeeding
         case feedingStarted
 
@@ -51,16 +51,16 @@ package struct AOFState: ~Copyable {
         package var needsJournalRead: Bool { if case .awaitSync = self { true } else { false } }
     }
 
-    /// What only Node can do.
+    /// Work that the AOF asks the Node module to do.
     package enum Request {
         /// Read the journal to its end, then call `closeCursor`.
         case closeCursor
-        /// The next batch must say the replication position.
+        /// The next batch must record the replication position.
         case notePosition
         /// This core's writes go to the AOF, and their replies wait for it.
         case startFeeding
         case stopFeeding
-        /// Journal these keys as they are.
+        /// Write these keys to the journal with their current values.
         case restate([KeptKey])
         /// Set `Shard.isReplaying`.
         case setReplaying(Bool)
@@ -70,7 +70,7 @@ package struct AOFState: ~Copyable {
 
         /// Begin the snapshot job of a rewrite. The next three concern that job.
         case beginJob(AOFRewrite)
-        /// The increment exists: open the file of the base.
+        /// The incremental file exists: open the new base file.
         case openBase
         /// The job has failed before it had a file.
         case endJob
@@ -89,7 +89,7 @@ package struct AOFState: ~Copyable {
     package internal(set) var writer = AOFWriter()
     /// On the first core: `writer` only stands in for the one in `SharedWriter`, and must not be changed.
     var isWriterShared = false
-    /// The write on this core's ring uses O_DSYNC, so it also passes the sync's hold point.
+    /// The write on this core's ring uses O_DSYNC, so the hold point for fsyncs (`syncPoint`) applies to it too.
     var isWriteASync = false
     /// The file of the write, and of the sync, that is under way on this core's ring.
     var writingFile = FileID.none
@@ -108,11 +108,11 @@ package struct AOFState: ~Copyable {
     /// The AOF was stopped for a full sync, and begins anew after it.
     package internal(set) var awaitsFullSync = false
     var replay: Replay?
-    /// Keys that exist only because half of a RENAME was lost, until the AOF says that they exist.
+    /// Keys that the replay kept because the other half of their RENAME was lost. `startFeeding` writes them to the AOF again.
     var keptKeys: [KeptKey] = []
 
     private(set) var settings: AOFSettings
-    /// Cycles from which a delay enters LATENCY HISTORY; the largest number: never.
+    /// The shortest delay, in cycles, that LATENCY HISTORY records; `.max` to record none.
     private var latencyCyclesMin: UInt64
     let core: CoreID
     let coreCount: Int
@@ -135,7 +135,7 @@ package struct AOFState: ~Copyable {
         self.logger = logger
     }
 
-    /// A core whose writes go to the AOF has to follow `refusal` too, whatever this says.
+    /// Whether this core has any AOF state. Even if not, a core whose writes go to the AOF must keep `refusal` up to date.
     package var isInUse: Bool {
         writer.isOn || replay != nil || !waits.isEmpty || refusal != 0 || awaitsFullSync
     }
@@ -190,7 +190,7 @@ package struct AOFState: ~Copyable {
         var errno = shared.status.refusal.load(ordering: .relaxed)
         if errno == 0, settings.isOn { errno = shared.startRefusal.load(ordering: .relaxed) }
         guard errno != refusal else { return }
-        // A new AOF holds nothing until its first base is whole.
+        // Keep refusing until the new AOF's first base file is complete: before that, a restart would not load its writes.
         if errno == 0, settings.isOn, shared.isBeginning.load(ordering: .relaxed) { return }
         refusal = errno
         actions.append(.setCondition(.cannotLog, isOn: errno != 0))
@@ -198,8 +198,9 @@ package struct AOFState: ~Copyable {
 
     // MARK: Latency
 
-    /// Times a step for LATENCY, under Redis's names. There is no `aof-rewrite-diff-write`: as in Redis 7, writes during a rewrite
-    /// go to the next increment at once. A step through the ring counts from its begin to its end, as replies may wait that long.
+    /// Records an operation's duration for LATENCY, under Redis's event names. There is no `aof-rewrite-diff-write`: as in Redis 7,
+    /// writes during a rewrite go straight to the next incremental file. An operation on the ring counts from submission to
+    /// completion, as replies may wait that long.
     mutating func noteLatency(from began: Instant, to ended: Instant, of event: LatencyEvent) {
         guard latencyCyclesMin != .max else { return }
         let micros = Int64(clamping: ended.nanoseconds(since: began) / 1000)
@@ -210,7 +211,7 @@ package struct AOFState: ~Copyable {
         if cycles >= latencyCyclesMin { actions.request(.noteLatency(cycles: cycles, event)) }
     }
 
-    /// Asks the disk for the bytes of records in the AOF's files, and notes them for INFO.
+    /// Reads the size of the AOF's files from the disk, without preallocation, and stores it for INFO.
     @discardableResult
     mutating func measureFiles() -> Int {
         let began = Cycles.now()
@@ -221,7 +222,7 @@ package struct AOFState: ~Copyable {
     }
 }
 
-/// What the AOF's rare decisions need to know of the rest of the node, as of the call.
+/// The state of the rest of the node at the time of a call, for decisions such as starting the AOF or a rewrite.
 package struct NodeCircumstances {
     var moment: Moment
     /// The snapshot job under way. Known on the first core only.

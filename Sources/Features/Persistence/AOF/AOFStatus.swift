@@ -5,9 +5,9 @@ import Synchronization
 package final class AOFStatus: Sendable {
     package enum Health: UInt8, AtomicRepresentable {
         case good
-        /// The disk takes nothing at present. Replies to reads do not wait for it.
+        /// AOF writes or fsyncs are failing. Replies to reads do not wait for the AOF.
         case failing
-        /// A commit was lost: the node stops without another reply.
+        /// Durability can no longer be guaranteed, as after a failed fsync with `always`: the node stops without another reply.
         case gaveUp
     }
 
@@ -15,7 +15,7 @@ package final class AOFStatus: Sendable {
     package let health = Atomic<Health>(.good)
     /// The errno value because of which the file cannot be written; 0 if it can.
     let refusal = Atomic<Int32>(0)
-    /// So much waits to be written that writes wait for the disk, on all cores.
+    /// Too much AOF data is unwritten, so write commands wait for the disk on all cores.
     package let isBacklogged = Atomic<Bool>(false)
     /// A bit for each core that sleeps with held replies, 64 cores to a word.
     package let sleepers: [PaddedCounter]

@@ -2,8 +2,8 @@ import Commands
 import Durability
 import Wire
 
-/// Why no node of this version starts with a record that another server has written. To pass over it would lose what it holds: the
-/// next rewrite would leave it out.
+/// An AOF record, written by another server, that this version cannot execute. It stops the start: skipping it would lose its data
+/// for good at the next rewrite.
 package struct ForeignRecord: Error {
     package let reason: String
 
@@ -26,11 +26,11 @@ package struct ForeignRecord: Error {
         return command
     }
 
-    /// A rewrite leaves the values, and not how they came about.
+    /// A rewrite stores the resulting values instead of the commands that produced them.
     private static let remedy =
         "run BGREWRITEAOF on the server that wrote it to get an AOF without this command"
 
-    /// A known command may bring what is not held.
+    /// Why a supported command cannot be replayed: its payload is damaged or holds unsupported data. Nil if it can.
     private static func obstacle(to command: CommandID, _ record: Arguments) -> RDBError? {
         switch command {
         case .restore, .restoreAsking:

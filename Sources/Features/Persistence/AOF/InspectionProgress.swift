@@ -2,7 +2,7 @@ import Logging
 import Service
 import Reactor
 
-/// Says once a second how far the look through a log is that precedes its loading. Used by the thread that looks.
+/// Logs once a second the progress of the AOF check that precedes loading. Used only by the thread that runs the check.
 final class InspectionProgress {
     private let bytesTotal: Int
     private let logger: Logger
@@ -16,7 +16,7 @@ final class InspectionProgress {
         saidSeconds = beganSeconds
     }
 
-    /// So many bytes more have been looked at.
+    /// Counts `count` more bytes as checked.
     func add(_ count: Int) {
         bytesDone += count
         let seconds = SystemClock.wallNanos / 1_000_000_000

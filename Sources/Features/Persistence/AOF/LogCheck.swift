@@ -4,25 +4,25 @@ import Glibc
 import Reactor
 import Wire
 
-/// What `coronet check aof` does: looks through a log, says what it found, and on demand cuts what is behind a damage.
+/// `coronet check aof`: checks an AOF, reports what it found, and with `--fix` truncates files at the damage.
 public struct LogCheck: FileCheck {
     private let files: [LogReport.File]
     private let report: LogReport?
-    /// The base, as far as it is a snapshot.
+    /// The check of the base file's RDB data; nil if it has none.
     private let base: SnapshotCheck?
     private let disk = SystemDisk()
     private let path: String
     private let folder: String
-    /// A running node has the folder, and may write while this looks.
+    /// A running node has locked the directory, and may write during the check.
     private let isInUse: Bool
 
-    /// The command that repairs it, and what that does; or why none does.
+    /// Advice for the user: the command that repairs the AOF, or why it cannot be repaired.
     public var remedy: String {
         if isInUse { return "stop the node and check again: coronet check aof \(path)" }
         return loss ?? "to truncate at the damage: coronet check aof \(path) --fix"
     }
 
-    /// What is missing that no repair brings back; nil if nothing is.
+    /// Describes damage that `--fix` cannot repair; nil if there is none.
     private var loss: String? {
         if let report, report.findings.log != .listed {
             return "the manifest cannot be repaired: restore it from a backup"
@@ -32,8 +32,8 @@ public struct LogCheck: FileCheck {
         return base?.isLost == true ? base?.remedy : nil
     }
 
-    /// Looks through the log of a manifest, given itself or by its folder, or one file. Throws a sentence where there is nothing
-    /// to look at.
+    /// Checks an AOF, given the path of its manifest, its directory or a single file. Throws a message for the user if there is
+    /// nothing to check.
     public init(_ given: String) throws(CheckFailure) {
         let path = try Self.manifest(in: given) ?? given
         self.path = path
@@ -60,8 +60,8 @@ public struct LogCheck: FileCheck {
         base = try Self.snapshot(in: found.files)
     }
 
-    /// Which core has written a file; nil if none has, or no manifest beside it says so. In those of cores all that counts has a
-    /// checksum.
+    /// The `core` of a file's entry in the manifest beside it; nil if there is no such entry or field. In a file with a `core`,
+    /// Coronet's records are valid only with a checksum.
     private static func core(of name: String, listedIn folder: String) -> Int? {
         guard let path = try? manifest(in: folder),
             let bytes = try? SystemDisk().read(path, from: 0, count: 16 << 20),
@@ -77,7 +77,7 @@ public struct LogCheck: FileCheck {
         return try SnapshotCheck(file.path, upTo: end)
     }
 
-    /// The one manifest of a folder; nil if the path is none.
+    /// The path of the only manifest in a directory; nil if `folder` cannot be listed as a directory.
     private static func manifest(in folder: String) throws(CheckFailure) -> String? {
         guard let entries = try? SystemDisk().list(folder) else { return nil }
         let manifests = entries.map(\.name).filter { $0.hasSuffix(".manifest") }
@@ -93,13 +93,13 @@ public struct LogCheck: FileCheck {
         return folder + "/" + manifests[0]
     }
 
-    /// Nothing is wrong, torn ends included.
+    /// Whether the AOF is undamaged. A torn tail counts as damage.
     public var isWhole: Bool {
         if let report, report.findings.log != .listed { return false }
         return base?.isWhole != false && files.allSatisfy { $0.error == nil && $0.finding?.isWhole != false }
     }
 
-    /// Values in the base that this version does not hold.
+    /// Describes values in the base file that this version does not support; nil if there are none.
     public var obstacle: String? { base?.obstacle }
 
     package var trial: TrialLoad? { isInUse ? nil : TrialLoad(files) }
@@ -135,8 +135,8 @@ public struct LogCheck: FileCheck {
         }
     }
 
-    /// Cuts each damaged file behind its last whole batch before the damage; the files as they were stay beside them.
-    /// Says what it did.
+    /// Truncates each damaged file after the last complete batch before the damage, and keeps the original beside it as a backup.
+    /// Returns the lines that report what was done.
     public func fix() throws(CheckFailure) -> [String] {
         if isWhole { return ["nothing to repair"] }
         if let loss { throw CheckFailure(text: loss) }
@@ -149,13 +149,13 @@ public struct LogCheck: FileCheck {
                 lines += file.hasOneSum ? try renewSum(of: file) : try cut(file, to: end)
             case .whole, nil: break
             }
-            // Only then: what follows the snapshot moves.
+            // Repair the RDB data last: that moves the records after it, and would invalidate the offsets used above.
             if file.listed.kind == .base, let base, !base.isWhole { lines += try base.fix() }
         }
         return lines
     }
 
-    /// Whether a running node keeps others out.
+    /// Whether another process has locked the directory.
     private static func isInUse(_ folder: String) -> Bool {
         do throws(DiskError) {
             _ = try SystemDisk().claim(folder)
@@ -165,14 +165,14 @@ public struct LogCheck: FileCheck {
         }
     }
 
-    /// A node that runs would go on writing where the file has been cut.
+    /// Locks the directory for the repair. A running node would keep writing at its old offset in a truncated file.
     private func keepNodesOut() throws(CheckFailure) -> FolderClaim? {
         do throws(DiskError) {
             return try disk.claim(folder)
         } catch  where error.errno == EWOULDBLOCK {
             throw CheckFailure(text: "\(folder): a running node is using this AOF: stop it first")
         } catch {
-            // A file system without locks: whoever repairs has to know.
+            // The file system has no locks, so the user must make sure that no node is running.
             return nil
         }
     }
@@ -189,7 +189,8 @@ public struct LogCheck: FileCheck {
         ]
     }
 
-    /// The one sum of a base does not show where the damage is: every record before the first that cannot be read is kept.
+    /// Repairs a base file that has one checksum for all of its records. That checksum cannot locate the damage, so every record
+    /// before the first unreadable one is kept, under a new checksum.
     private func renewSum(of file: LogReport.File) throws(CheckFailure) -> [String] {
         let backup = try FileRepair.run(file.path) { (new) throws(DiskError) in
             var sum = LogChecksum()

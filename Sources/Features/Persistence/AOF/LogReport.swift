@@ -3,69 +3,69 @@ import Logging
 import Reactor
 import Wire
 
-/// What a start, or `coronet check aof`, has found of the append-only file: the facts behind `RecoveryFindings`, and
-/// what to say about them.
+/// What a start, or `coronet check aof`, has found in the AOF's files: the details behind `RecoveryFindings`, and the problems to report.
 public struct LogReport: Sendable {
     /// One file of the manifest.
     public struct File: Sendable {
-        /// As the manifest has it.
+        /// The file's entry in the manifest.
         public let listed: LogManifest.File
         /// Its path.
         public let path: String
-        /// Bytes.
+        /// The file's size in bytes.
         public var size = 0
-        /// Where the snapshot ends with which it begins; 0 if it begins with none, or is one to its end.
+        /// The offset at which records follow an RDB preamble; 0 if the file has no preamble, or is all RDB data.
         public var recordsStart = 0
-        /// Where the snapshot ends that it is, or begins with; nil if there is none.
+        /// The offset at which the file's RDB data ends; nil if it has none.
         public var snapshotEnd: Int? { recordsStart > 0 ? recordsStart : finding == nil ? size : nil }
-        /// What it is; nil for a base that is a snapshot, whose reader checks it.
+        /// The result of checking the records; nil for a base file in RDB format, which the RDB reader checks.
         public var finding: LogInspection.Finding?
-        /// Whole records.
+        /// The number of complete records.
         public var records = 0
-        /// Where the last of them ends, whatever the sums say.
+        /// The offset at which the last complete record ends, whether or not the checksums match.
         var recordsEnd = 0
         /// Whether it has checksums.
         public var hasSums = false
-        /// Whether it has one for all of it, as a base of records.
+        /// Whether one checksum covers the whole file, as in a base file of commands.
         var hasOneSum = false
-        /// Nothing was written behind it by the same core, so that it may end torn.
+        /// The same core wrote no later file, so an incomplete last record can be a torn tail from a crash rather than corruption.
         public var mayEndTorn = false
         /// Why it could not be read.
         public var error: DiskError?
 
-        /// Whether it may hold records before `earlier`, which the manifest names first, has its last. So it is with files of
-        /// different cores, and with that of a call on whole databases, which names no core: it is there before any core goes on
-        /// to its next file. Where redis-server has added a file, its manifest names no cores at all.
+        /// Whether this file may have been written before `earlier`, which the manifest lists first, was complete. If so, data in
+        /// this file does not make a torn tail of `earlier` corruption. That applies to the per-core files of earlier versions: to
+        /// files of different cores, and to the file of a FLUSHALL, FLUSHDB or SWAPDB, which has no `core` and is written before any
+        /// core moves to its next file. Once redis-server has added a file, no entry of the manifest has a `core`.
         package func isIndependent(of earlier: File) -> Bool {
-            // An increment without checksums names no core either, but it names its boot.
+            // An incremental file without checksums has no `core` either, but it has a `boot`: treat it as core 0's.
             let core = listed.core ?? (listed.boot == nil ? nil : 0)
             return earlier.listed.core != nil && core != earlier.listed.core
         }
     }
 
-    /// What decides.
+    /// The input to the recovery table, which decides how the node starts.
     public var findings: RecoveryFindings
     /// The manifest, if there is a good one.
     public var manifest = LogManifest()
-    /// Its files in order.
+    /// The manifest's files, in order.
     public var files: [File] = []
-    /// Files in the folder that it does not name.
+    /// AOF files in the directory that the manifest does not list.
     public var unlisted: [String] = []
     /// What is wrong, in sentences.
     public var problems: [String] = []
 }
 
-/// Looks at a log.
+/// Checks an AOF's files without changing them.
 public struct LogInspector {
     package let folder: String
     package let names: LogNames
-    /// Where the single file of old would be.
+    /// The path of a single-file AOF (before Redis 7), if there is one.
     package let singlePath: String
     package let disk: any Disk
-    /// Who is told how far it is.
+    /// Receives the progress messages.
     private let logger: Logger?
 
-    /// Looks at the log in a folder.
+    /// Prepares to check the AOF in `folder`.
     public init(
         folder: String, names: LogNames, singlePath: String, disk: any Disk, logger: Logger? = nil
     ) {
@@ -76,7 +76,7 @@ public struct LogInspector {
         self.disk = disk
     }
 
-    /// Everything there is to know. Reads all increments.
+    /// Checks the manifest and the files that it lists. Reads every incremental file in full.
     public func inspect(
         wantsLog: Bool, loadsTruncated: Bool, snapshot: RecoveryFindings.Snapshot
     ) -> LogReport {
@@ -116,7 +116,7 @@ public struct LogInspector {
         return report
     }
 
-    /// Without a folder, or with an empty one, there may be a log from before logs had one.
+    /// If the AOF's directory is missing or holds no data, there may be a single-file AOF (before Redis 7).
     private func lookForSingle(_ report: inout LogReport) {
         do throws(DiskError) {
             _ = try disk.size(singlePath)
@@ -149,7 +149,7 @@ public struct LogInspector {
         let manifest = report.manifest
         if let base = manifest.base {
             var file = inspectBase(LogReport.File(listed: base, path: "\(folder)/\(base.name)"), progress)
-            // The one file of old was written to until the end.
+            // A single-file AOF that became the base file was appended to, so it may have a torn tail unless later files have data.
             file.mayEndTorn = !names.isNumbered(base.name) && !hasRecords(manifest.increments)
             report.files.append(file)
             report.findings.base = file.error == .notFound ? .missing : .there
@@ -207,7 +207,7 @@ public struct LogInspector {
         }
     }
 
-    /// Makes a report that has found the single file into the one that a start gets once it has adopted that.
+    /// Turns a report that has found a single-file AOF into the report that a start gets after making that file the base file.
     func inspectAdopted(_ report: inout LogReport) {
         let file = inspectSingle()
         (report.files, report.findings.log, report.findings.base) = ([file], .listed, .there)
@@ -215,8 +215,8 @@ public struct LogInspector {
         judge(file, &report.findings)
     }
 
-    /// Looks at the file at `singlePath`, as if it were a whole AOF.
-    /// - Parameter core: which has written it, if a manifest says so.
+    /// Checks the file at `singlePath` as if it were a whole AOF.
+    /// - Parameter core: the `core` of the file's manifest entry, if any.
     func inspectSingle(core: Int? = nil) -> LogReport.File {
         var listed = LogManifest.File(name: names.stem, sequence: 1, kind: .base)
         listed.core = core
@@ -225,7 +225,7 @@ public struct LogInspector {
         return file
     }
 
-    /// Looks at a file that may be a snapshot, or begin with one.
+    /// Checks a base file, which may hold RDB data, commands, or an RDB preamble followed by commands.
     func inspectBase(_ file: LogReport.File, _ progress: InspectionProgress? = nil) -> LogReport.File {
         var file = file
         do throws(DiskError) {
@@ -235,7 +235,8 @@ public struct LogInspector {
                 return file
             }
             let start = try disk.read(file.path, from: 0, count: RDB.headerLength)
-            // A snapshot's own reader checks it, sum included, while it loads. Its name tells where its first bytes are damaged.
+            // The RDB reader checks RDB data, including its checksum, during the load. The file name identifies an RDB file whose
+            // header is damaged.
             if RDB.Magic(start) != nil || names.isSnapshot(file.listed.name) {
                 file.recordsStart = try endOfSnapshot(file)
                 guard file.recordsStart > 0 else {
@@ -256,10 +257,10 @@ public struct LogInspector {
         inspectRecords(LogReport.File(listed: increment, path: "\(folder)/\(increment.name)"), progress)
     }
 
-    /// Where records begin behind a snapshot, as before Redis 7 in the one file there was; 0 where it is the whole file, or
-    /// its end cannot be found.
+    /// The offset at which commands follow the RDB preamble of a single-file AOF (before Redis 7); 0 if the whole file is RDB data,
+    /// or if the preamble's end cannot be found.
     private func endOfSnapshot(_ file: LogReport.File) throws(DiskError) -> Int {
-        // What has been written as a base is one to its end; only the one file of old may go on.
+        // A base file from a rewrite has nothing after its RDB data; only a single-file AOF can.
         if names.isNumbered(file.listed.name) { return 0 }
         var check = RDBCheck(fileSize: file.size)
         while !check.isDone {

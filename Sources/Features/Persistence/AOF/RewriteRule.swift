@@ -1,4 +1,4 @@
-/// When a log has become large enough for a rewrite by itself. Pure.
+/// Decides when the AOF is large enough for an automatic rewrite. Pure.
 package struct RewriteRule {
     /// `auto-aof-rewrite-percentage`; 0: never.
     package var percentage: Int
@@ -7,16 +7,16 @@ package struct RewriteRule {
 
     package init(percentage: Int, bytesMin: Int) { (self.percentage, self.bytesMin) = (percentage, bytesMin) }
 
-    /// A log that is so many times larger than the data is mostly about what is gone. A fresh base is never: its longest
-    /// form of a number is three times what memory holds.
+    /// An AOF that is this many times larger than the data in memory holds mostly obsolete writes. A new base file never reaches the
+    /// factor: its longest encoding of a number is three times the size in memory.
     static let wasteFactor = 4
 
-    /// At least so many seconds lie between the begins of two rewrites. Small data that clients change as fast as they can
-    /// would be written anew each second, which took a tenth of the core, only to keep the log below some hundred megabytes.
+    /// The minimum time between the starts of two automatic rewrites. Without it, a small data set under heavy writes would be
+    /// rewritten every second, at a tenth of a core's time, only to keep the AOF below a few hundred megabytes.
     package static let pauseSeconds: Int64 = 5
 
-    /// Seconds before the next attempt. Each failure leaves a generation of files, so the pauses grow: after the third to a minute,
-    /// and from there to an hour, or not at all while writes are refused until one succeeds.
+    /// Seconds before the next attempt. Each failure leaves an incremental file, so the pause grows: to a minute after the fourth
+    /// failure, then doubling up to an hour. It stays at a minute while writes are refused, since they may be waiting for a rewrite.
     package static func pause(afterFailures failures: Int, refusesWrites: Bool) -> Int64 {
         if failures == 0 { return 0 }
         if failures <= 3 { return pauseSeconds }
@@ -25,11 +25,10 @@ package struct RewriteRule {
 
     /// Why a rewrite is due; nil if none is.
     /// - Parameters:
-    ///   - bytes: of all files now.
-    ///   - baseBytes: of all files after the last rewrite, or of the base at the start.
-    ///   - dataBytes: memory behind the data. Without it a log whose data has been flushed would stay until as much had
-    ///     been written again.
-    ///   - seconds: since the last rewrite began.
+    ///   - bytes: the current size of all AOF files.
+    ///   - baseBytes: the size of all files after the last rewrite, or of the base file at startup.
+    ///   - dataBytes: the memory that the data uses. Without it, the AOF would stay large after FLUSHALL until it had grown again.
+    ///   - seconds: the time since the last rewrite began.
     package func reason(bytes: Int, baseBytes: Int, dataBytes: Int, after seconds: Int64) -> String? {
         guard percentage > 0, bytes > bytesMin, seconds >= Self.pauseSeconds else { return nil }
         let base = max(1, baseBytes)

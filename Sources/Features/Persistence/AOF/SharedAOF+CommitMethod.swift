@@ -2,16 +2,16 @@ import Durability
 import Logging
 import Reactor
 
-// How commits are made: said by a directive, or found out in the AOF's own folder before the AOF begins.
-extension LogFolder {
-    /// Times commits of both ways in a file that is removed again. Blocks for `CommitProbe.budgetNanos` and one commit.
+// Chooses between write plus fdatasync and O_DSYNC writes: by `aof-commit-method`, or by timing both in the AOF's directory.
+extension AOFFolder {
+    /// Times both commit methods in a temporary file, which the caller removes. Blocks for `CommitProbe.budgetNanos` plus one commit.
     func probeCommit() throws(DiskError) -> CommitProbe {
         try disk.makeFolder(path)
         try claim()
         let file = path(of: names.temporaryProbe)
         let bytes = [UInt8](repeating: LogRoom.filler, count: CommitProbe.commitBytes)
         var probe = CommitProbe()
-        // As the writer does it: into preallocated bytes that are on the disk already.
+        // Like the AOF's writer, the probe overwrites preallocated bytes that are already on disk.
         try disk.write(file, [UInt8](repeating: LogRoom.filler, count: CommitProbe.bytesMax))
         var offset = 0
         let began = SystemClock.monotonic

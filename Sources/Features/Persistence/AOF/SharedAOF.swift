@@ -6,20 +6,21 @@ import Synchronization
 
 /// What all cores know of the AOF. Shared; written by the first core unless something else is said.
 package final class SharedAOF: Sendable {
-    package let folder: LogFolder
+    package let folder: AOFFolder
     package let status: AOFStatus
     let statistics = AOFStatistics()
     let writer = SharedWriter()
 
     /// A rewrite is to begin when the snapshot job under way is over.
     let isRewriteScheduled = Atomic<Bool>(false)
-    /// The AOF was off and its first base is being written: until that is whole, a restart finds the data as it was before.
+    /// The AOF was off and its first base file is being written. Until that is complete, a restart finds only previously saved data.
     let isBeginning = Atomic<Bool>(false)
     /// The AOF is to be on, and begins when another job is over or the previous AOF has ended.
     let awaitsBeginning = Atomic<Bool>(false)
-    /// Written by CONFIG SET. If the first core hears of a switch only when the AOF is on again, it still ends the old one.
+    /// How often CONFIG SET has switched the AOF off. It lets the first core close the old AOF even if `appendonly` is yes again by
+    /// the time that core sees the change.
     let timesSwitchedOff = Atomic<Int>(0)
-    /// The errno value because of which no AOF could begin although there is to be one. Writes are refused until it does.
+    /// The errno value if the AOF could not be started although `appendonly` is yes; else 0. Writes are refused until it starts.
     let startRefusal = Atomic<Int32>(0)
     /// Whether `appendfsync always` commits by O_DSYNC writes, and whether that has been settled.
     let commitsByWrite = Atomic<Bool>(false)
@@ -32,7 +33,7 @@ package final class SharedAOF: Sendable {
 
     /// `StartPreparation` has not decided yet what the node starts from.
     package let isPreparing = Atomic<Bool>(false)
-    /// What it has decided.
+    /// What `StartPreparation` has decided.
     let start = Mutex(AOFStart.off)
     /// When the loading of the AOF began, in seconds since 1970; -1 while none is loaded.
     let loadStartedSeconds = Atomic<Int64>(-1)
@@ -40,11 +41,11 @@ package final class SharedAOF: Sendable {
     let replay = Mutex<ReplayJob?>(nil)
 
     package init(_ settings: Settings.Log, disk: any Disk, coreCount: Int) {
-        folder = LogFolder(name: settings.folderName, names: LogNames(stem: settings.fileName), disk: disk)
+        folder = AOFFolder(name: settings.folderName, names: LogNames(stem: settings.fileName), disk: disk)
         status = AOFStatus(coreCount: coreCount)
     }
 
-    /// The first base of a new AOF is not whole yet. With `appendonly yes`, a node that stopped would lose acknowledged writes.
+    /// The first base file of a new AOF is not complete yet. With `appendonly yes`, a node that stopped would lose acknowledged writes.
     package var lacksFirstBase: Bool {
         isBeginning.load(ordering: .relaxed) || awaitsBeginning.load(ordering: .relaxed)
     }
@@ -52,7 +53,7 @@ package final class SharedAOF: Sendable {
     /// `appendonly` has gone from yes to no.
     package func noteSwitchedOff() { timesSwitchedOff.add(1, ordering: .relaxed) }
 
-    /// Bytes of records in the AOF's files: what the disk says, without the preallocation.
+    /// The size of the AOF's files on disk, without the preallocation.
     var bytesOnDisk: Int { max(0, folder.bytes - status.preallocatedBytes.load(ordering: .relaxed)) }
 }
 

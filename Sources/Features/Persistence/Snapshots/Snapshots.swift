@@ -16,7 +16,7 @@ package struct Snapshots {
     let core: CoreID
     let coreCount: Int
     let status: SnapshotStatus
-    let aofFolder: LogFolder
+    let aofFolder: AOFFolder
     let disk: any Disk
     let logger: Logger
     var settings: SnapshotSettings
@@ -41,7 +41,7 @@ package struct Snapshots {
 
     package init(
         core: CoreID, coreCount: Int, status: SnapshotStatus, settings: SnapshotSettings,
-        aofFolder: LogFolder,
+        aofFolder: AOFFolder,
         disk: any Disk, logger: Logger
     ) {
         (self.core, self.coreCount, self.status, self.settings) = (core, coreCount, status, settings)

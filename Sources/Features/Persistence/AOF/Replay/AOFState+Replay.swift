@@ -1,7 +1,7 @@
 import Hooks
 import Reactor
 
-// Every core replays its own keys, a slice a turn.
+// Every core replays its own keys, for one time slice per turn of its event loop.
 extension AOFState {
     package var hasReplayWork: Bool { replay?.isStarved == false && !snapshots.points.load.holds() }
 
@@ -27,7 +27,7 @@ extension AOFState {
                 if let failure { job.failReading(failure.text) }
                 let sleepers = job.queues.endReading(part)
                 wake(sleepers)
-                // Messages leave at the end of the turn.
+                // End the slice, because the wake-up messages are only sent at the end of the turn.
                 if !sleepers.isEmpty { return nil }
             case .store(let batch):
                 replay.begin(batch)

@@ -20,7 +20,7 @@ package final class Replay {
     private var bytesDone = 0
     /// Nothing is queued for this core; the core that queues a batch wakes it.
     var isStarved = false
-    /// Of the record that is executed with other cores: how far it is, and whether their data for that round is awaited.
+    /// For a record that several cores execute together: its progress, and whether this core awaits their data for the current round.
     private var plan: Plan?
     private var round = 0
     package private(set) var isAwaiting = false
@@ -38,8 +38,9 @@ package final class Replay {
     /// The record to execute next.
     package var record: ReplayRecord? { batch?.records[index] }
 
-    /// The record has been executed, or must be tried again when other cores have caught up.
-    /// - Returns: whether to go on: false then, at the end of the batch, without room, and when the cycle counter has reached `end`.
+    /// Moves past `record`, unless it waits for other cores and must be tried again.
+    /// - Returns: whether to continue. False if the record waits, the batch is finished, the shard has reached its memory ceiling
+    ///   (`hasRoom`), or the cycle counter has reached `end`.
     package func advance(past record: ReplayRecord, until end: UInt64, hasRoom: Bool) -> Bool {
         if !isAwaiting {
             if record.reports { bytesDone += record.bytes.count }
@@ -67,9 +68,9 @@ package final class Replay {
             stringLengthMax: Int(UInt32.max) >> 1, databaseCount: job.databaseCount)
     }
 
-    /// Checks what a record has answered. An error means that the data before it is not what it was (a base that has been repaired):
-    /// the record changes nothing, as with redis-server, and what follows counts. Without memory, or with an unknown option, going on
-    /// would lose data.
+    /// Checks a replayed command's reply. Most errors mean that earlier data differs, as after a repair of the base file: the record
+    /// is skipped and the replay continues, as in redis-server. Lack of memory, an unknown option or an unreadable payload fails the
+    /// replay, because continuing would lose data.
     package func judge(_ reply: RawSpan, to record: ReplayRecord, _ arguments: Arguments)
         throws(ReplayFailure)
     {
@@ -103,7 +104,7 @@ package final class Replay {
         }
     }
 
-    /// A command whose data flows between the keys of so many cores.
+    /// Executes this core's part of a command that moves data between keys on `cores` cores.
     package func runTogether(
         _ record: ReplayRecord, _ arguments: Arguments, cores: Int, on shard: inout Shard, at now: UnixMillis,
         reply: inout ReplyWriter
@@ -122,7 +123,7 @@ package final class Replay {
                 job.give(plan.read(call, keys: own, on: &shard, effects: &unread), to: exchange)
             }
             var found = job.take(exchange, cores: cores)
-            // The others are about to get there: cheaper than a turn of the loop.
+            // The other cores are probably about to reach this record, and yielding is cheaper than a turn of the event loop.
             for _ in 0..<Self.looksForOthers where found == nil {
                 sched_yield()
                 found = job.take(exchange, cores: cores)

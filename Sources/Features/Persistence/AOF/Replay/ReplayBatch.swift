@@ -38,7 +38,7 @@ package struct ReplayBatch: Sendable {
 package struct ReplayRecord: Sendable {
     package enum Action: Sendable {
         case run
-        /// Data flows between the keys of so many cores.
+        /// The command moves data between keys on this many cores.
         case runTogether(cores: UInt16)
         case changeFunctions
         /// Log that the command changes no data.

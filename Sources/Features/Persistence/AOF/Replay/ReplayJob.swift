@@ -7,18 +7,18 @@ import Wire
 
 /// The replay of an AOF: its files are read once, and every core executes what concerns its own keys. Shared.
 ///
-/// Each core gets its records in the order of the files, so cores need to talk only where data flows between their keys
-/// (RENAME, COPY, BITOP ... in a file that redis-server wrote, or another number of cores). At such a record each of its cores
-/// puts what it has of the keys on the table, waits until the others have, and applies its own part of what follows from
-/// it. That cannot deadlock: a record is queued for all its cores at once, and the earliest one waits for no other.
+/// Each core gets its records in file order, so cores coordinate only where a command moves data between their keys (RENAME, COPY,
+/// BITOP ... in a file written by redis-server, or with another number of cores). At such a record, each core involved publishes the
+/// values of its keys, waits for the others, and applies its own part of the result. That cannot deadlock: a record is queued for all
+/// its cores at once, and the earliest one waits for no other.
 package final class ReplayJob: Sendable {
     /// A file, and where its records end.
     struct File: Sendable {
         let path: String
-        /// Behind the snapshot that it begins with, if it does.
+        /// The offset of the first record, after the RDB preamble if there is one.
         var start = 0
         let end: Int
-        /// Of an increment that one core wrote: which, and the number of its generation's first file.
+        /// For an incremental file with a `core` in the manifest: that core, and the sequence number of its generation's first file.
         var writer: (core: Int, generation: Int64)?
     }
 
@@ -36,7 +36,7 @@ package final class ReplayJob: Sendable {
     /// Used by the core that `queues` lets read.
     let splitter = Mutex(ReplaySplitter())
     private let shared: Mutex<Shared>
-    /// Bytes that each core has worked off.
+    /// Bytes that each core has processed.
     private let bytesDone: [LoadProgress]
 
     func owner(of key: RawSpan) -> CoreID {
@@ -44,7 +44,7 @@ package final class ReplayJob: Sendable {
             ? .first : CoreID(Slot.of(key: key).owner(amongCores: coreCount, stripeWidth: stripeWidth))
     }
 
-    /// Whether a record is there in another core's file of the generation that `file` belongs to.
+    /// Whether the record at `place`, in another core's file of the same generation as `file`, has survived and will be replayed.
     func holds(_ place: LogPlace, besides file: File) -> Bool {
         guard let writer = file.writer else { return true }
         let other = files.first { $0.writer.map { $0 == (place.core, writer.generation) } ?? false }
@@ -64,10 +64,10 @@ package final class ReplayJob: Sendable {
 
     var recordsSkipped: Int { skipped.load(ordering: .relaxed) }
 
-    /// Bytes of the files that have been worked off.
+    /// Bytes of the files that have been processed.
     var bytesLoaded: Int { bytesDone.reduce(0) { $0 + $1.bytes.load(ordering: .relaxed) } }
 
-    /// Core `core` has worked off so many bytes more.
+    /// Counts `count` more bytes as processed by `core`.
     func note(_ count: Int, by core: CoreID) { bytesDone[core.index].bytes.add(count, ordering: .relaxed) }
 
     private struct Shared {
@@ -75,7 +75,7 @@ package final class ReplayJob: Sendable {
         var failure: String?
         /// Why the splitter has stopped. The records before that are still executed, and may fail first.
         var readFailure: String?
-        /// The images that the cores have put there.
+        /// The key images that the cores have published for records that they execute together.
         var tables: [Exchange: Table] = [:]
     }
 
@@ -111,7 +111,7 @@ package final class ReplayJob: Sendable {
 
     func failReading(_ failure: String) { shared.withLock { $0.readFailure = failure } }
 
-    /// A core is through, or cannot go on. True for the last, which tells what came of it.
+    /// Notes that a core has finished or failed. Returns whether it was the last core, which reports the result, and the failure so far.
     func end(failure: String?) -> (isLast: Bool, failure: String?) {
         shared.withLock { shared in
             shared.coresAwaited -= 1
@@ -120,7 +120,7 @@ package final class ReplayJob: Sendable {
         }
     }
 
-    /// A core's part of what is known about the keys of a record.
+    /// Publishes the images of one core's keys for a record that several cores execute together.
     func give(_ images: [(index: Int, image: KeyImage)], to exchange: Exchange) {
         shared.withLock { shared in
             shared.tables[exchange, default: Table()].images += images
@@ -128,8 +128,8 @@ package final class ReplayJob: Sendable {
         }
     }
 
-    /// All of it, in the order of the keys, once so many cores have given their parts; nil before. The last that takes it
-    /// clears the table.
+    /// The images of all of the record's keys, in key order; nil until all `cores` cores have published theirs. The last core to take
+    /// them frees them.
     func take(_ exchange: Exchange, cores: Int) -> [KeyImage]? {
         shared.withLock { shared in
             guard var table = shared.tables[exchange], table.given == cores else { return nil }

@@ -7,7 +7,7 @@ import Reactor
 import ReplicationProtocol
 import Wire
 
-/// A key whose removal was left out of the replay.
+/// A key whose removal the replay skipped: a crash lost the record in which RENAME stored its value under the new name.
 package struct KeptKey: Hashable, Sendable {
     package let database: DatabaseIndex
     package let name: [UInt8]
@@ -25,13 +25,13 @@ struct ReplaySplitter: ~Copyable, Sendable {
     private var needsBytes = true
     private var scanner = LogScanner(verifying: false)
     private var database = DatabaseIndex(rawValue: 0)
-    /// What the next record, a removal, presupposes has been lost.
+    /// The next record removes the source key of a RENAME whose other half (`#AFTER:`) was lost. Executing it would lose the value.
     private var isSkipping = false
-    /// Keys that are there only because of that. What follows, in any file, takes them for gone.
+    /// Keys whose removal was skipped. Later records, in any file, were written as if these keys did not exist (see `removeKept`).
     private(set) var kept: Set<KeptKey> = []
     /// The replication position that the annotations so far give.
     private(set) var positions = PositionReader()
-    /// By core: what has not been handed out.
+    /// By core: the records that have not been queued yet.
     private var batches: [ReplayBatch] = []
     private var recordCount = 0
     /// Bytes of the records that some core counts when it has executed them.
@@ -75,19 +75,19 @@ struct ReplaySplitter: ~Copyable, Sendable {
         return (part, failure)
     }
 
-    /// Makes a new block of the incomplete record and the bytes behind it, or goes on to the next file.
+    /// Reads a new block that starts with the previous block's incomplete record, or moves to the next file.
     private mutating func read(_ file: ReplayJob.File, from disk: any Disk) throws(Failure) {
         let start = block.map { $0.start + place } ?? file.start
         let held = block.map { $0.bytes.count - place } ?? 0
         guard start + held < file.end else {
             guard held == 0 else { throw failure("the records have changed since they were checked") }
-            // Each file says itself which database it means.
+            // A SELECT does not carry over: each file starts in database 0.
             (fileIndex, block, place) = (fileIndex + 1, nil, 0)
             (database, isSkipping) = (DatabaseIndex(rawValue: 0), false)
             scanner = LogScanner(verifying: false)
             return
         }
-        // A record longer than what there is doubles it.
+        // For a record larger than a block, each read doubles the buffer.
         let count = min(max(Self.blockBytes, held), file.end - start - held)
         var bytes = ByteBuffer(capacity: held + count)
         if let old = block.take() { Self.append(old.bytes, from: place, to: &bytes) }
@@ -160,7 +160,7 @@ struct ReplaySplitter: ~Copyable, Sendable {
             throw failure("\(error.reason); to start without the AOF, move its directory away")
         }
         let first = CoreID.first.index
-        // Transactions are whole, or have been cut off before: their commands follow one by one.
+        // The check has already excluded any incomplete transaction, so the commands of a transaction can run one by one.
         if command == .multi || command == .exec { return }
         if command == .function { return add(.changeFunctions, command, arguments, to: first) }
         if command == .select { return try select(arguments, of: job.databaseCount) }
@@ -245,7 +245,7 @@ struct ReplaySplitter: ~Copyable, Sendable {
         if reports { bytesQueued += length }
     }
 
-    /// The removals that were left out are made up for where their keys are used anew.
+    /// Performs a skipped removal before a later command uses the key, because that command originally ran without it.
     private mutating func removeKept(
         _ command: CommandID, _ arguments: Arguments, in job: ReplayJob
     ) {
@@ -259,7 +259,7 @@ struct ReplaySplitter: ~Copyable, Sendable {
         }
     }
 
-    /// A command changes whole databases, and with them what was kept there.
+    /// Updates `kept` for FLUSHALL, FLUSHDB and SWAPDB.
     private mutating func followKept(_ command: CommandID, _ arguments: borrowing Arguments) {
         switch command {
         case .flushall: kept = []

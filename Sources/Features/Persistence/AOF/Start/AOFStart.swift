@@ -8,12 +8,12 @@ import ReplicationProtocol
 enum AOFStart: Sendable {
     /// There is no AOF to keep.
     case off
-    /// Replay these, cut what is behind their records, then begin an increment.
+    /// Replay these files, truncate what follows their last valid record, then create a new incremental file.
     case replay([ReplayJob.File], base: ReplayJob.File?, cuts: [Cut])
     /// Load this snapshot, then begin an AOF with the data as its base.
     case beginWithData(snapshot: String)
 
-    /// The end of a file that is to go: a torn record, or the preallocation of a node that was killed.
+    /// A tail to truncate: a torn record, or the preallocation that a killed node has left.
     struct Cut: Sendable {
         let path: String
         let size: Int
@@ -23,9 +23,9 @@ enum AOFStart: Sendable {
 }
 
 extension AOFStart {
-    /// Looks at what there is and decides. What can be repaired without losing anything but a torn end is repaired.
+    /// Checks the files on disk and decides how to start. Only repairs that lose nothing but a torn tail are automatic.
     /// - Returns: nil if the node must not start; the reason has been logged.
-    static func prepare(_ settings: Settings, _ folder: LogFolder, _ disk: any Disk, _ logger: Logger)
+    static func prepare(_ settings: Settings, _ folder: AOFFolder, _ disk: any Disk, _ logger: Logger)
         -> AOFStart?
     {
         if settings.log.isOn { folder.undoBeginning(logger) }
@@ -56,7 +56,7 @@ extension AOFStart {
         }
     }
 
-    /// Whether there is a snapshot. One that may not be looked at is not taken for none.
+    /// Whether the RDB file exists. An inaccessible one is `.locked`, not missing, so that the node does not start empty instead.
     private static func snapshot(
         _ path: String, _ disk: any Disk, _ logger: Logger
     ) -> RecoveryFindings.Snapshot {
@@ -94,14 +94,14 @@ extension AOFStart {
     }
 
     /// A single-file AOF becomes the base in the folder, as redis-server does it.
-    private static func adopt(_ folder: LogFolder, _ disk: any Disk, _ logger: Logger) -> Bool {
+    private static func adopt(_ folder: AOFFolder, _ disk: any Disk, _ logger: Logger) -> Bool {
         do throws(DiskError) {
             try disk.makeFolder(folder.path)
             try folder.claim()
             var manifest = LogManifest()
             manifest.base = LogManifest.File(name: folder.names.stem, sequence: 1, kind: .base)
             try disk.write(folder.path(of: folder.names.temporaryManifest), manifest.bytes)
-            // Between the two it would be forgotten, but for `undoBeginning`.
+            // After a crash between these two renames, `undoBeginning` moves the file back. Otherwise no start would load it.
             try disk.rename(folder.names.stem, to: folder.path(of: folder.names.stem))
             try disk.rename(
                 folder.path(of: folder.names.temporaryManifest), to: folder.path(of: folder.names.manifest))
@@ -115,7 +115,7 @@ extension AOFStart {
         }
     }
 
-    static func remedy(_ row: Character, _ settings: Settings, _ folder: LogFolder) -> String {
+    static func remedy(_ row: Character, _ settings: Settings, _ folder: AOFFolder) -> String {
         let check = "coronet check aof \(folder.path(of: folder.names.manifest))"
         switch row {
         case "F": return "Restore the manifest, or move the files away to start without them."
@@ -137,7 +137,7 @@ extension AOFStart {
         return try LoadJob.atStart(base.path, upTo: base.end, on: disk, coreCount: coreCount)
     }
 
-    /// Bytes of base and increments; 0 where no AOF is loaded.
+    /// Bytes to load from the base and incremental files; 0 if no AOF is loaded.
     var bytes: Int {
         guard case .replay(let files, let base, _) = self else { return 0 }
         return files.reduce(base?.end ?? 0) { $0 + $1.end - $1.start }

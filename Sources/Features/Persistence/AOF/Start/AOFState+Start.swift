@@ -6,7 +6,7 @@ import Service
 
 /// What a replayed AOF says about the replication position.
 package struct ReplayedPosition: Sendable {
-    /// Nil if it has no annotation of that kind.
+    /// The position that the AOF's annotations record; nil if it has none.
     package let marked: SavedPosition?
     /// Some records could not be executed, so the data may differ from what the position stands for.
     package let hasSkippedRecords: Bool
@@ -14,10 +14,10 @@ package struct ReplayedPosition: Sendable {
 
 // Carries out `AOFStart`, on the first core unless said otherwise:
 //
-//     load the base ─▶ replay the increments ─▶ restore the replication history ─▶ begin an increment ─▶ serve
+//     load the base file ─▶ replay the incremental files ─▶ restore the replication history ─▶ create an incremental file ─▶ serve
 extension AOFState {
-    /// On every core. Where there is an AOF, or is to be one, nothing expires and clients wait until it takes writes.
-    /// - Returns: whether that is so.
+    /// On every core. With `appendonly yes`, suspends key expiry and keeps the node in the loading state until the AOF takes writes.
+    /// - Returns: whether the node starts with an AOF.
     package mutating func beginStart() -> Bool {
         switch shared.start.withLock({ $0 }) {
         case .off: return false
@@ -82,13 +82,13 @@ extension AOFState {
         return true
     }
 
-    /// The snapshot has been loaded, and there is no AOF yet. No write may be accepted before there is one: the snapshot becomes
-    /// the base under a second name, or clients wait until the AOF has a base of its own.
+    /// The RDB file has been loaded, and there is no AOF yet. No write may be accepted before there is one. A hard link to the RDB
+    /// file becomes the base file; if that fails, clients wait until a rewrite has written one.
     private mutating func begin(with snapshot: String, in node: NodeCircumstances) {
         do throws(DiskError) {
             try shared.folder.begin(with: snapshot)
             logger.notice("append-only file: none found: creating one with \(snapshot) as its base")
-            // Writing into that file changes both names, so a base of its own follows soon.
+            // Overwriting the RDB file in place would also change the hard-linked base file, so schedule a rewrite to separate them.
             shared.isRewriteScheduled.store(true, ordering: .relaxed)
             return takeOverFiles(cutting: [], at: node.moment.instant)
         } catch {
@@ -104,16 +104,16 @@ extension AOFState {
         }
     }
 
-    /// The data is as the AOF has it: the AOF goes on in a new increment, and clients are served.
+    /// Called once the data is loaded. Cleans up the AOF's files, continues in a new incremental file, and starts serving clients.
     private mutating func takeOverFiles(cutting cuts: [AOFStart.Cut], at now: Instant) {
         let folder = shared.folder
         do throws(DiskError) {
-            // The folder may not have existed before.
+            // The directory may not have existed when `StartPreparation` tried to lock it.
             try folder.claim()
         } catch {
             return refuseStart("another process has taken \(folder.path) meanwhile")
         }
-        // Not before everything has been loaded: a start that is refused changes nothing.
+        // Truncate only now that everything has loaded, so that a load that fails leaves the files as they were.
         for cut in cuts {
             do throws(DiskError) {
                 try truncate(cut)
@@ -156,13 +156,13 @@ extension AOFState {
         try disk.truncate(cut.path, to: cut.end)
     }
 
-    /// Copies what a cut removes. Returns the path of the copy.
+    /// Saves the torn tail to a `.torn` file before it is truncated. Returns the path of the copy.
     private func saveEnd(of cut: AOFStart.Cut, bytes: Int) throws(DiskError) -> String {
         let part = cut.end..<cut.end + bytes
         do throws(DiskError) {
             return try shared.folder.saveCopy(of: part, in: cut.path)
         } catch  where error.errno == ENOSPC || error.errno == EDQUOT {
-            // On a full disk the preallocation behind it makes room.
+            // The disk is full: free the preallocation after the torn tail, and try again.
             try shared.folder.disk.truncate(cut.path, to: part.upperBound)
             return try shared.folder.saveCopy(of: part, in: cut.path)
         }
@@ -171,11 +171,11 @@ extension AOFState {
     /// On every core, in a step on all shards.
     mutating func startFeeding() {
         actions.request(.startFeeding)
-        // Keys whose removal was left out are written again behind it: so the next start finds them, and so does redis-server,
-        // which leaves nothing out.
+        // Write the keys whose removal the replay skipped to the AOF again, after that removal. The next start then finds them, and
+        // so does redis-server, which skips no removal.
         if !keptKeys.isEmpty { actions.request(.restate(keptKeys)) }
         keptKeys = []
-        // Last: an expiry has to stand in the AOF, or the next start would see the key as it was before.
+        // Allow expiry last: every expiry must be recorded in the AOF, or the next start would see the key as it was before.
         actions.request(.setReplaying(false))
     }
 
@@ -188,7 +188,7 @@ extension AOFState {
         actions.request(.beginServing)
     }
 
-    /// Reads go on, and every few seconds a rewrite tries to begin the AOF (`rewriteIfDue`).
+    /// Refuses writes because the AOF could not be started. Reads continue, and `rewriteIfDue` retries every few seconds.
     mutating func refuseWrites(errno: Int32, at now: Instant) {
         shared.startRefusal.store(errno, ordering: .relaxed)
         shared.statistics.lastTrySeconds.store(now.seconds, ordering: .relaxed)

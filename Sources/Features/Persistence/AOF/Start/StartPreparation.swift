@@ -5,8 +5,8 @@ import Logging
 import Reactor
 import Synchronization
 
-/// Decides what a node starts from, on a thread of its own: checking a long AOF takes seconds, and meanwhile the cores
-/// run and tell clients that the node is loading. Shared: that thread decides, the main thread and the cores look.
+/// Decides what a node starts from, on a thread of its own: checking a long AOF takes seconds, and meanwhile the cores run and tell
+/// clients that the node is loading. Shared: that thread writes the decision; the main thread and the cores read it.
 ///
 ///     main thread   begin ── isRefused(withinMillis:) ──▶ cores start ──▶ serves
 ///     preparation   AOFStart.prepare ─────── decided ───────▶ `isPreparing` ends; wakes the cores
@@ -30,8 +30,8 @@ package final class StartPreparation: Sendable {
         self.logger = logger
     }
 
-    /// Starts the thread, which calls the closures. It ends by itself, a minute later if an unfinished snapshot has been left;
-    /// if the node is stopped before, with the process.
+    /// Starts the thread, which calls the closures. The thread exits after the decision, or a minute later if an unfinished
+    /// snapshot's temporary file must be removed. It is never joined, so it does not delay the process's exit.
     /// - Parameter stopNode: called if the node must not start; the reason has been logged.
     package func begin(
         waking gate: StartGate, isStopping: @escaping @Sendable () -> Bool,
@@ -41,7 +41,7 @@ package final class StartPreparation: Sendable {
         _ = try PinnedThread(name: "start") { self.run(gate, isStopping, stopNode) }
     }
 
-    /// Whether it is known after so long that the node must not start. If it comes to that later, `stopNode` ends it.
+    /// Waits up to `millis` for the decision, and returns whether the start was refused. A later refusal stops the node by `stopNode`.
     package func isRefused(withinMillis millis: Int) -> Bool {
         decided.wait(millisMax: millis)
         return hasRefused.load(ordering: .acquiring)
@@ -82,8 +82,8 @@ package final class StartPreparation: Sendable {
         }
     }
 
-    /// Makes the AOF's folder this node's own, before anything in it is looked at. A process that has been killed may
-    /// take a moment to let go of it.
+    /// Locks the AOF's directory before anything in it is read. Retries for 5 s, because a killed process may take a moment to
+    /// release it.
     private func claimFolder(_ isStopping: () -> Bool) -> Bool {
         let folder = aof.folder
         for attempt in 0..<50 where !isStopping() {

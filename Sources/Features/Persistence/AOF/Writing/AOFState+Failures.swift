@@ -13,22 +13,21 @@ extension AOFState {
         if errno == 0 { logger.notice("append-only file: \(writer.path) can be written again") }
     }
 
-    /// The file exists, and cannot be opened at the moment: it is tried again like a write that fails, and writes are refused
-    /// meanwhile.
+    /// Handles a failure to open the next incremental file. The open is retried like a failed write, and writes are refused meanwhile.
     mutating func openAgain(after errno: Int32, at now: Instant) {
         writer.file = .none
         writer.switches.insert(AOFWriter.Switch(path: writer.path, tail: []), at: 0)
         writeFailed(errno, isPartlyWritten: false, at: now)
     }
 
-    /// A batch could not be written: no part of it stays in the file, and all of it is tried again.
+    /// Handles a failed write: truncates any part of the batch that reached the file. The whole batch is retried later.
     mutating func writeFailed(_ errno: Int32, isPartlyWritten: Bool, at now: Instant) {
         if isPartlyWritten {
             do throws(DiskError) {
                 try shared.folder.disk.truncate(writer.path, to: Int(writer.offset))
                 writer.losePreallocation()
             } catch {
-                // The next attempt writes over it; until then a reader finds a torn tail, which recovery cuts.
+                // The retry overwrites the partial batch. A crash before then leaves a torn tail, which recovery truncates.
                 logger.warning(
                     "append-only file: \(writer.path) could not be truncated to \(writer.offset): \(error)")
             }
@@ -45,7 +44,8 @@ extension AOFState {
         )
     }
 
-    /// After a failed sync only new files help. Under `always` the stream gives up instead.
+    /// Handles a failed fsync. It is never retried, since the kernel may have dropped the data: writes are refused until a rewrite
+    /// has replaced the file. With `appendfsync always` the node stops instead.
     mutating func syncFailed(_ errno: Int32) {
         writer.stream.syncFailed(errno)
         writer.unsyncedPath = writer.path
@@ -55,13 +55,14 @@ extension AOFState {
         )
     }
 
-    /// A step of the manifest has failed. If the next start would go by another one than this node, nothing more is acknowledged.
+    /// Called after a failed manifest change. Stops the node if the rollback failed too: the next start could use another manifest
+    /// than this node does, and miss acknowledged writes.
     mutating func giveUpIfManifestIsLost() {
         guard shared.folder.isLost.load(ordering: .relaxed) else { return }
         giveUp("the manifest in \(shared.folder.path) cannot be restored")
     }
 
-    /// Nothing can be promised any more: logs why, and stops the node without another reply.
+    /// Logs why durability can no longer be guaranteed, and stops the node without another reply.
     mutating func giveUp(_ reason: String) {
         takeWriterBack()
         guard writer.standing != .gaveUp else { return }

@@ -1,12 +1,12 @@
 import Durability
 import Reactor
 
-// The node stops. No client is served meanwhile, so the AOF turns the ring itself.
+// Flushing the AOF at shutdown. No clients are served meanwhile, so this code polls the ring itself.
 extension AOFState {
-    /// Seconds that the disk is waited for at a stop, unless `shutdown-timeout` is longer.
+    /// Seconds to wait for the disk at shutdown, unless `shutdown-timeout` is longer.
     private static var diskSecondsMin: Int { 10 }
 
-    /// Puts what is still to be written on the disk. The cursor has been closed.
+    /// Writes and fsyncs the remaining AOF data. The journal cursor has already been closed.
     /// - Returns: false if acknowledged writes may be lost, which has been logged; the exit status must say so too.
     package mutating func finish(
         _ ring: inout some RingDriver & ~Copyable, _ events: inout EventBatch, at now: inout Instant,
@@ -17,7 +17,7 @@ extension AOFState {
         let deadline = ring.now().advanced(byMillis: UInt64(seconds) * 1000)
         takeWriterBack()
         hasFinished = true
-        // The first core waits for the results of what this one has begun.
+        // Complete this core's write or fsync, because the first core waits for its result.
         while core != .first, writingFile != .none || syncingFile != .none, ring.now() < deadline {
             turn(&ring, &events, at: &now, millis: 50)
         }
@@ -25,7 +25,7 @@ extension AOFState {
         guard syncAll(&ring, &events, at: &now, until: deadline) else {
             return checkIsSynced(after: seconds) && hasBegun
         }
-        // One last mark, behind all records. None of them depends on it.
+        // Append a last `#SYNCED:` annotation after all records. They are already durable, so a failure here loses nothing.
         if !writer.markSynced(at: now) || syncAll(&ring, &events, at: &now, until: deadline) {
             cutPreallocation()
         }
@@ -42,10 +42,10 @@ extension AOFState {
             _ = write(to: &ring, at: &now, isBesideSnapshot: false)
             if writer.standing == .gaveUp { return false }
             if writer.stream.synced == writer.end, writer.isSettled { return true }
-            // What a full disk has taken is still synced.
+            // Even after a write has failed on a full disk, wait for the fsync of what was written.
             if writer.stream.hasFailed, !writer.stream.isSyncing { return false }
             if ring.now() >= deadline { return false }
-            // Another core's result comes without an event.
+            // An operation on another core's ring raises no event here, so poll for its result every millisecond.
             turn(&ring, &events, at: &now, millis: writingFile == .none && syncingFile == .none ? 1 : 50)
         }
     }
@@ -65,7 +65,7 @@ extension AOFState {
         }
     }
 
-    /// The file ends with its last record.
+    /// Truncates the preallocation, so that the file ends with its last record.
     private func cutPreallocation() {
         guard writer.preallocatedBytes > 0 else { return }
         do throws(DiskError) {
@@ -77,7 +77,7 @@ extension AOFState {
         }
     }
 
-    /// False if there is to be an AOF, and its first files could not be written. The first core says it for all.
+    /// Logs an error and returns false if `appendonly` is yes but the initial AOF could not be written. Only the first core reports it.
     private func checkHasBegun() -> Bool {
         let errno = shared.startRefusal.load(ordering: .relaxed)
         guard core == .first, errno != 0 else { return true }
@@ -87,7 +87,7 @@ extension AOFState {
         return false
     }
 
-    /// False if records are not on the disk. An AOF that has given up has reported that already.
+    /// Logs an error and returns false if some records have not been fsynced. True after `giveUp`, which has reported that already.
     private func checkIsSynced(after seconds: Int) -> Bool {
         guard writer.standing != .gaveUp, writer.stream.synced < writer.end else { return true }
         let reason =

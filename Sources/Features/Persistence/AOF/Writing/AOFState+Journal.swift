@@ -16,7 +16,7 @@ extension AOFState {
         return journal.endForAOF > taken && journal.readableEnd > taken
     }
 
-    /// Whether the writer has all that it will get of the journal before `position`.
+    /// Whether the writer has read the journal up to `position`, or has stopped reading it.
     package func hasRead(upTo position: Int64) -> Bool {
         !readsJournal || shared.status.taken.load(ordering: .relaxed) >= position
     }
@@ -24,7 +24,7 @@ extension AOFState {
     /// Moves the journal up to `tip` into the next batch, which therefore ends with a whole command or block.
     /// - Parameters:
     ///   - tip: taken before this call, so that a write appended in between is either read or not counted by `position`.
-    ///   - position: the replication position at `tip`, if the AOF is to say it.
+    ///   - position: the replication position at `tip`, if the AOF is to record it.
     ///   - keyCountAtStop: set for the last read of a node that stops.
     package mutating func readJournal(
         upTo tip: Int64, position: SavedPosition?, keyCountAtStop: Int?, at now: UnixMillis
@@ -45,7 +45,7 @@ extension AOFState {
         if !unreadWaits.isEmpty { syncForWaitsThatAreRead() }
     }
 
-    /// The AOF ends with what has been read of the journal.
+    /// Stops reading the journal. What has been read so far is the last data of this AOF.
     package mutating func closeCursor() {
         takeWriterBack()
         if let cursor = writer.cursor.take() { journal.close(cursor) }
@@ -53,14 +53,15 @@ extension AOFState {
         shared.status.taken.store(.max, ordering: .relaxed)
     }
 
-    /// Later writes go to another file; the AOF begins with it if it was off. All shards are held, and the journal has been read.
-    mutating func switchFile(to increment: LogFolder.Increment, at instant: Instant) {
+    /// Directs later writes to a new incremental file, and starts the AOF if it was off. All shards are held, and the journal has
+    /// been read.
+    mutating func switchFile(to increment: AOFFolder.Increment, at instant: Instant) {
         if writer.isOn {
             writer.sealBatch(at: instant)
             let tail = writer.pending.bytes.copied()
             writer.switches.append(AOFWriter.Switch(path: increment.path, tail: tail))
             writer.pending.removeAll()
-            // The AOF was to end, and is wanted again.
+            // The AOF was closing, and has been switched on again.
             if writer.isEnding { carryOverSyncWaiters() }
             writer.isEnding = false
         } else {
@@ -86,7 +87,7 @@ extension AOFState {
         shared.status.taken.store(position, ordering: .relaxed)
     }
 
-    /// Shows all cores which replies may go. Returns whether that has changed.
+    /// Publishes to all cores the AOF's health and which replies may be sent. Returns whether either has changed.
     mutating func publishStatus() -> Bool {
         guard writer.standing != .gaveUp else { return false }
         let health: AOFStatus.Health = writer.stream.hasFailed ? .failing : .good
@@ -100,8 +101,8 @@ extension AOFState {
         return true
     }
 
-    /// While the disk takes no more, writes wait on all cores: a client that does not wait for its replies would fill the
-    /// memory with what is still to be written. After a failure they are refused instead.
+    /// Makes write commands wait on all cores while too much AOF data is unwritten. Otherwise a client that does not wait for its
+    /// replies would fill the memory. After a disk failure, writes are refused instead.
     mutating func limitBacklog() {
         let bytesMax = writer.isBacklogged ? settings.backlogBytesMax / 2 : settings.backlogBytesMax
         let isBacklogged = !writer.stream.hasFailed && writer.pending.count + writer.inFlight.count > bytesMax
@@ -110,8 +111,8 @@ extension AOFState {
         shared.status.isBacklogged.store(isBacklogged, ordering: .relaxed)
     }
 
-    /// In the AOF's own stream of bytes: the end of all that has been read, and how much is on the disk. Nil while the AOF could not
-    /// restore the node's data.
+    /// Positions in the AOF's byte stream: the end of the data read from the journal, and the end of the fsynced data. Nil while the
+    /// AOF could not restore the node's data.
     package var durablePosition: (end: UInt64, synced: UInt64)? {
         guard writer.takesRecords, !writer.awaitsBase, !awaitsFullSync else { return nil }
         return (writer.end, writer.stream.synced)

@@ -5,14 +5,14 @@ import Reactor
 import ReplicationProtocol
 import Synchronization
 
-/// Where the AOF's writer lies while any core may use it. Shared.
+/// Holds the AOF's writer while any core may use it. Shared.
 ///
-/// The file has one running checksum and no holes, so one core at a time writes it. While there is nothing to decide, the
-/// first core leaves the writer here. A core that finds work at the end of its turn takes it, writes what all cores have
-/// appended, and puts it back. A core that finds it taken goes on: the holder looks for more work after it has put it back.
-/// A write or sync through a ring ends on the core that began it, which leaves the result here.
+/// The file has one running checksum and no holes, so one core at a time writes it. While there are only routine writes and fsyncs,
+/// the first core leaves the writer here. A core that finds work at the end of its turn takes it, writes what all cores have
+/// appended, and puts it back. A core that finds it taken does not wait: the holder checks for more work after putting it back. A
+/// write or fsync through a ring completes on the core that submitted it, which stores the result here.
 ///
-/// The first core takes the writer back for all else: new files, failures, settings, WAITAOF, a replica's AOF, the stop.
+/// The first core takes the writer back for everything else: new files, failures, settings, WAITAOF, a replica's AOF, and shutdown.
 final class SharedWriter: Sendable {
     struct Contents: ~Copyable {
         /// Off unless it is shared.
@@ -30,7 +30,7 @@ final class SharedWriter: Sendable {
     let isOffered = Atomic<Bool>(false)
     private let paddingBetween = SIMD8<UInt64>()
     let isTaken = Atomic<Bool>(false)
-    /// 0 or the errno value of an operation that has ended, until the writer has heard of it.
+    /// The result of a completed write or fsync (0 or an errno value) until the writer has handled it; otherwise `noResult`.
     let writeResult = Atomic<Int32>(SharedWriter.noResult)
     let syncResult = Atomic<Int32>(SharedWriter.noResult)
     /// The stream's deadline; the largest number if it has none.
@@ -72,7 +72,7 @@ extension AOFState {
     }
 
     /// Lets any core write from now on.
-    /// - Parameter position: the replication history that batches are to name, if any.
+    /// - Parameter position: the replication history that batches are to record, if any.
     package mutating func shareWriter(_ ring: inout some RingDriver & ~Copyable, position: SavedPosition?) {
         guard let file = ring.share(writer.file) else { return }
         let (place, restartCount) = (shared.writer, journal.restartCount)
@@ -111,7 +111,7 @@ extension AOFState {
         !shared.writer.isOffered.load(ordering: .sequentiallyConsistent) && hasInput
     }
 
-    /// When this core has to write, if it sends its writes to the AOF. Asked after it has announced its sleep.
+    /// When this core must next call the writer, if its writes go to the AOF. Read after the core has announced that it will sleep.
     package var writeDeadline: Instant? {
         if holdsWriter { return hasUnreadJournal ? .past : nil }
         guard isWriterFree else { return nil }
@@ -131,7 +131,7 @@ extension AOFState {
         let place = shared.writer
         let hasChanged = place.contents.withLock { contents in
             guard place.isOffered.load(ordering: .relaxed), let file = contents.file else { return false }
-            // The last core's clock may be ahead of this turn's.
+            // The core that last used the writer may have seen a later time than this turn's `now`.
             now = ring.now()
             let (ownersFile, wasShared) = (contents.writer.file, isWriterShared)
             swap(&writer, &contents.writer)
@@ -175,7 +175,7 @@ extension AOFWriter {
             && stream.condition == .good && !isWriteHeld && !isSyncHeld
     }
 
-    /// What the first core keeps of a routine writer while it is shared: enough to say that the AOF is on.
+    /// The placeholder that the first core keeps while the writer is shared: just enough state to show that the AOF is on.
     fileprivate var standIn: AOFWriter {
         var copy = AOFWriter()
         (copy.standing, copy.cursor, copy.switchedOffBefore) = (standing, cursor, switchedOffBefore)

@@ -3,11 +3,11 @@ import Hooks
 import Reactor
 import Wire
 
-// Drives the AOF's file through the ring of the core that has the writer.
-// `now` is the time of the turn, and follows calls that block.
+// Writes and fsyncs the AOF through the ring of the core that has the writer. `now` is the time of the turn, and is updated after
+// calls that block.
 extension AOFState {
-    /// What has been read from the journal is written, synced, or left for later, as the stream decides. Called before the replies
-    /// are flushed, so that those that may go leave in this turn.
+    /// Writes or fsyncs what has been read from the journal, or leaves it for later, as `LogStream` decides. Called before replies
+    /// are flushed, so that the replies that it releases are sent in this turn.
     /// - Returns: whether `AOFStatus` has changed, so that cores with held replies must be woken.
     package mutating func write(
         to ring: inout some RingDriver & ~Copyable, at now: inout Instant, isBesideSnapshot: Bool
@@ -28,7 +28,7 @@ extension AOFState {
         return hasChanged
     }
 
-    /// An event of any file; those of others are ignored.
+    /// Handles the completion of a file operation. Ignores files other than the AOF's.
     package mutating func fileEvent(
         _ event: Event, _ ring: inout some RingDriver & ~Copyable, at now: Instant
     ) {
@@ -75,7 +75,7 @@ extension AOFState {
         failure: Int32, _ ring: inout some RingDriver & ~Copyable, at now: Instant
     ) {
         guard failure == 0 else { return syncFailed(failure) }
-        // With `everysec` no client waits for a sync, so it is no latency.
+        // With `everysec`, clients do not normally wait for the fsync, so it is not recorded as latency.
         if writer.stream.policy == .always {
             noteLatency(from: writer.syncBegan, to: now, of: .aofFsyncAlways)
         }
@@ -83,7 +83,7 @@ extension AOFState {
         uncache(&ring)
     }
 
-    /// Does what the stream says until it rests.
+    /// Performs the steps that `LogStream` asks for until it has none, or until an fsync has been started.
     private mutating func advance(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
         if writer.switches.isEmpty { writer.sealBatch(at: now) }
         writer.stream.writesInPlace = !settings.writesInBackground && shared.writePoint.setting == .open
@@ -112,7 +112,7 @@ extension AOFState {
 
     /// Writes the next batch in this call.
     private mutating func writeNow(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
-        // A batch that failed, or belongs to the end of a file, goes first and by itself.
+        // A batch that is being retried, or that is the last of its file, is written first and by itself.
         let isInFlight = !writer.inFlight.isEmpty
         let bytes = unsafe isInFlight ? writer.inFlight.unsafeBytes : writer.pending.unsafeBytes
         let event = writer.nextWriteEvent
@@ -130,7 +130,7 @@ extension AOFState {
         writer.stream.wroteNow(from: began.nanoseconds, to: now.nanoseconds)
     }
 
-    /// Has the ring write the next batch, which stays where it is until the event.
+    /// Submits the next batch to the ring. Its buffer must stay unchanged until `.fileWritten`.
     private mutating func writeThroughRing(
         _ ring: inout some RingDriver & ~Copyable, durable: Bool, at now: Instant
     ) {
@@ -188,7 +188,7 @@ extension AOFState {
         writer.stream.roomFailed(failure, now: now.nanoseconds)
     }
 
-    /// Fills the file up behind its records.
+    /// Extends the preallocation after the file's records, with blocking writes.
     private mutating func preallocate(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
         let began = ring.now()
         let (file, end) = (writer.file, LogRoom.end(after: writer.offset))
@@ -208,7 +208,7 @@ extension AOFState {
         writer.stream.roomFailed(failure, now: now.nanoseconds)
     }
 
-    /// A write has ended, well or badly.
+    /// Records the latency of a write that has succeeded or failed.
     private mutating func noteWrite(from began: Instant, to ended: Instant, as event: LatencyEvent) {
         noteLatency(from: began, to: ended, of: .aofWrite)
         noteLatency(from: began, to: ended, of: event)
@@ -216,13 +216,13 @@ extension AOFState {
 
     // MARK: The page cache
 
-    /// Bytes at least that begin to go to the disk together.
+    /// The minimum number of bytes for which writeback is started at once.
     private static var writebackStep: Int64 { 4 << 20 }
-    /// Bytes at least that leave the page cache together.
+    /// The minimum number of bytes that are dropped from the page cache at once.
     private static var uncacheStep: Int64 { 1 << 20 }
 
-    /// With `everysec` what has been written goes to the disk in steps, so that the sync at the end of the second is
-    /// short: while it lasts, each write takes the longer way through the ring.
+    /// With `everysec`, starts the kernel's writeback early and in steps, to keep the once-a-second fsync short. During an fsync,
+    /// every write has to take the slower path through the ring.
     private mutating func beginWriteback(_ ring: inout some RingDriver & ~Copyable) {
         let end = writer.offset & ~(Self.writebackStep - 1)
         guard end > writer.begunBytes, writer.stream.policy == .everySecond, !writer.stream.isSyncSuspended
@@ -231,8 +231,8 @@ extension AOFState {
         writer.begunBytes = end
     }
 
-    /// What is on the disk leaves the page cache: it would fill the memory with what is read at the next start at the
-    /// earliest. The last page stays, since it is written to again.
+    /// Drops fsynced data from the page cache, where it would waste memory: nothing reads it before the next start. The last page
+    /// stays, since it will be written again.
     private mutating func uncache(_ ring: inout some RingDriver & ~Copyable) {
         let end = writer.syncingBytes & ~(Self.uncacheStep - 1)
         guard end > writer.uncachedBytes else { return }
@@ -240,10 +240,11 @@ extension AOFState {
         writer.uncachedBytes = end
     }
 
-    // MARK: From file to file
+    // MARK: Switching files
 
-    /// Goes on with the next file once the one before it is complete and on the disk: a new file never
-    /// holds anything while the file before it could still lose its end.
+    /// Opens the next incremental file once the current one is fully written and fsynced. Recovery accepts a torn tail only if the
+    /// later files are empty, so switching earlier could make a crash look like corruption. After a disk failure the fsync is
+    /// skipped.
     private mutating func openNextFile(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
         guard writer.standing != .gaveUp, writer.inFlight.isEmpty, writer.stream.isIdle,
             !writer.cannotOpen || writer.stream.mayTry(now: now.nanoseconds)
@@ -270,16 +271,16 @@ extension AOFState {
         writer.file = ring.openFile(next.path, .write)
     }
 
-    /// The file has its last record: it loses its preallocation, and is closed.
+    /// Truncates the preallocation after the file's last record, and closes the file.
     private func closeFile(_ ring: inout some RingDriver & ~Copyable) {
         guard writer.file != .none else { return }
         if writer.preallocatedBytes > 0 { ring.cut(writer.file, to: writer.offset) }
         ring.closeFile(writer.file)
     }
 
-    /// The AOF has been switched off. It ends once everything is written, or cannot be.
+    /// Closes an AOF that has been switched off, once everything is written. If the disk has failed, unwritten data is discarded.
     private mutating func close(_ ring: inout some RingDriver & ~Copyable) {
-        // Not after a failed commit: no reply may report what that should have held.
+        // Never close after `giveUp`: that could release replies for writes that the failed commit has lost.
         guard writer.standing == .open || writer.cannotOpen else { return }
         if writer.stream.hasFailed, writer.stream.isIdle { writer.dropUnwritten() }
         // The backlog is not tracked once the AOF is closed.
@@ -290,7 +291,7 @@ extension AOFState {
         shared.status.refusal.store(0, ordering: .relaxed)
         shared.status.preallocatedBytes.store(0, ordering: .relaxed)
         writer = AOFWriter()
-        // Sleeping cores must see that before their next write.
+        // Wake sleeping cores, so that they stop refusing writes before their next command.
         actions.append(.broadcast(.checkRefusal))
     }
 }

@@ -19,11 +19,11 @@ package struct AOFWriter: ~Copyable, Sendable {
         case opening
         /// Records go to the file.
         case open
-        /// Nothing can be promised any more: the node stops, and no reply reports what was not on the disk.
+        /// Durability can no longer be guaranteed: the node stops, and sends no reply for a write that is not on disk.
         case gaveUp
     }
 
-    /// A file to come, and what still belongs to the one before it.
+    /// The next incremental file, and the last bytes (`tail`) that must still be written to the file before it.
     struct Switch {
         let path: String
         var tail: [UInt8]
@@ -35,7 +35,7 @@ package struct AOFWriter: ~Copyable, Sendable {
     var path = ""
     /// Bytes of the file that hold whole batches.
     var offset: Int64 = 0
-    /// Where the preallocation behind them ends (`LogRoom`); below `offset` where there is none.
+    /// The file offset at which the preallocation (`LogRoom`) ends; at most `offset` if there is none.
     var preallocatedEnd: Int64 = 0
     /// The position in the stream of the file's next batch.
     var base: UInt64 = 0
@@ -57,33 +57,32 @@ package struct AOFWriter: ~Copyable, Sendable {
     var filler = ByteBuffer()
     /// The write through the ring uses O_DSYNC.
     var isWritingDurably = false
-    /// The write or sync that the stream has begun waits at its hold point, and the ring does not know of it yet.
+    /// A write or fsync that `LogStream` has started is paused at its hold point, and has not been submitted to the ring yet.
     var isWriteHeld = false
     var isSyncHeld = false
-    /// So much is waiting to be written that writes wait.
+    /// Too much AOF data is unwritten, so write commands wait.
     var isBacklogged = false
-    /// Bytes of the file that an annotation says are on the disk, and when the next such annotation is due.
+    /// The fsynced size in the last `#SYNCED:` annotation, and when the next annotation is due.
     var markedBytes: Int64 = 0
     var nextMark = Instant.past
-    /// Bytes of the file that the kernel has been asked to put on the disk, that a sync under way covers, and that have left
-    /// the page cache.
+    /// File offsets up to which writeback has been started, the running fsync reaches, and the page cache has been dropped.
     var begunBytes: Int64 = 0
     var syncingBytes: Int64 = 0
     var uncachedBytes: Int64 = 0
-    /// When the write or sync through the ring began, and what the write is noted as.
+    /// When the write or fsync through the ring began, and the write's LATENCY event.
     var writeBegan = Instant(nanoseconds: 0)
     var writeEvent = LatencyEvent.aofWriteAlone
     var syncBegan = Instant(nanoseconds: 0)
-    /// This core takes part in a snapshot; LATENCY files writes under another name meanwhile.
+    /// This core takes part in a snapshot; LATENCY records writes as `aof-write-active-child` meanwhile.
     var isBesideSnapshot = false
-    /// Files to go on with, each when the one before it is complete and on the disk.
+    /// The next incremental files. Each is opened once the one before it is complete and fsynced (`openNextFile`).
     var switches: [Switch] = []
 
     /// No more records come: when all is written, the file is closed and the AOF is off.
     var isEnding = false
     /// How often the AOF had been switched off when this one began.
     var switchedOffBefore = 0
-    /// The AOF has begun, and its first base is not whole yet: its records alone restore nothing.
+    /// The AOF has started, but its first base file is not complete yet. The incremental file alone cannot restore the data.
     var awaitsBase = false
     /// The file whose sync has failed last.
     var unsyncedPath = ""
@@ -97,7 +96,7 @@ package struct AOFWriter: ~Copyable, Sendable {
     var cannotOpen: Bool { standing == .opening && file == .none && stream.hasFailed }
     /// Whether new writes go to the file.
     var takesRecords: Bool { isOn && !isEnding }
-    /// Everything sealed has been written and, if that was wanted, is on the disk.
+    /// No write, fsync, retry or file switch is outstanding. `pending` may still hold data.
     var isSettled: Bool { inFlight.isEmpty && switches.isEmpty && stream.isIdle }
     var preallocatedBytes: Int { max(0, Int(preallocatedEnd - offset)) }
     /// Where the next preallocation begins.
@@ -112,8 +111,8 @@ package struct AOFWriter: ~Copyable, Sendable {
         return switches.isEmpty ? end : switches.reduce(end) { $0 &+ UInt64($1.tail.count) }
     }
 
-    /// The end of what can be written next: a batch that failed or is under way, else what has come since, unless that
-    /// belongs into a file to come.
+    /// The stream position at which the next write ends. That write is the batch being retried or in flight, or else `pending`,
+    /// unless `pending` belongs in a file that is not open yet.
     var nextBatchEnd: UInt64 {
         base &+ UInt64(!inFlight.isEmpty ? inFlight.count : switches.isEmpty ? pending.count : 0)
     }
@@ -123,7 +122,7 @@ package struct AOFWriter: ~Copyable, Sendable {
         Int64(pending.count) + (switches.isEmpty ? offset + Int64(inFlight.count) : 0)
     }
 
-    /// What a write that begins now is noted as, besides `aof-write`.
+    /// The LATENCY event for a write that starts now, in addition to `aof-write`.
     var nextWriteEvent: LatencyEvent {
         if stream.isSyncing { return .aofWritePendingFsync }
         return isBesideSnapshot ? .aofWriteActiveChild : .aofWriteAlone
@@ -140,7 +139,7 @@ extension AOFWriter {
         let end = pendingEndInFile + Int64(hasChecksums ? LogAnnotation.checkLength : 0)
         if LogRoom.isLineEnd(end) { pending.append("#\r\n") }
         if hasChecksums {
-            // Taken out, since the buffer it reads is a part of this very state.
+            // Work on a copy, to avoid overlapping access to `self` while `pending` is read.
             var sum = checksum
             sum.add(pending.bytes.from(sealedCount))
             let start = pending.count
@@ -151,9 +150,10 @@ extension AOFWriter {
         sealedCount = pending.count
     }
 
-    /// Says in the file how much of it is on the disk. False if the file already says as much.
+    /// Appends a `#SYNCED:` annotation with the file's fsynced size, by which recovery tells a torn tail from corruption after a
+    /// power failure. Returns false if that size has not grown since the last annotation.
     mutating func markSynced(at instant: Instant) -> Bool {
-        // Below 0 while the previous file is not on the disk.
+        // Negative while the previous file has not been fully fsynced.
         let bytes = offset - Int64(bitPattern: base &- stream.synced)
         guard bytes > markedBytes else { return false }
         LogAnnotation.appendSynced(Int(bytes), to: &pending)
@@ -169,11 +169,11 @@ extension AOFWriter {
         pending.append("#TS:\(second)\r\n")
     }
 
-    /// Says in the file which replication position its records reach.
+    /// Appends annotations with the replication position that the file's records reach.
     /// - Parameter keyCountAtStop: set if the node stops, so that no record follows.
     mutating func mark(_ saved: SavedPosition, keyCountAtStop: Int?) {
         var position = saved.position
-        // After a crash the offset only says which writes the file has.
+        // Except at shutdown, record the offset of the last write: after a crash, the offset only tells which writes the file has.
         if keyCountAtStop == nil, let lastWrite = saved.lastWrite { position.offset = lastWrite }
         positions.note(position, in: &pending)
         guard let keyCountAtStop, position.isExact else { return }
@@ -183,7 +183,7 @@ extension AOFWriter {
             keyCount: keyCountAtStop, database: saved.database, place: place, in: &pending)
     }
 
-    /// `pending` is in the file.
+    /// Advances past `pending`, which has been written to the file.
     mutating func pendingWritten() {
         offset += Int64(pending.count)
         base &+= UInt64(pending.count)
@@ -191,7 +191,7 @@ extension AOFWriter {
         pending.removeAll(keepingCapacity: pending.capacity <= 1 << 20)
     }
 
-    /// `inFlight` is in the file.
+    /// Advances past `inFlight`, which has been written to the file.
     mutating func inFlightWritten() {
         offset += Int64(inFlight.count)
         base &+= UInt64(inFlight.count)
@@ -205,13 +205,13 @@ extension AOFWriter {
         switches = []
     }
 
-    /// The file reaches up to `end`, and holds no records behind `offset`.
+    /// Notes that the file is preallocated from `offset` up to `end`.
     mutating func preallocated(upTo end: Int64) {
         preallocatedEnd = end
         stream.gotRoom(upTo: base &+ UInt64(end - offset))
     }
 
-    /// The file ends with its records.
+    /// Notes that the file has no preallocation, because it was truncated or is new.
     mutating func losePreallocation() {
         preallocatedEnd = 0
         stream.lostRoom()

@@ -2,10 +2,10 @@ import Durability
 import Logging
 import Reactor
 
-// How a log begins beside data that is elsewhere, and what becomes of one that has not got that far.
-extension LogFolder {
-    /// There is a snapshot, which has been loaded, and no log: the snapshot becomes the log's base, under a second name. Where
-    /// that cannot be, there is still no log.
+// Creating an AOF from an RDB file, and cleaning up after a crash during the creation of an AOF.
+extension AOFFolder {
+    /// Creates an AOF whose base file is a hard link to the RDB file that has just been loaded. There must be no AOF yet. On failure,
+    /// removes what it has created.
     package func begin(with snapshot: String) throws(DiskError) {
         try disk.makeFolder(path)
         try claim()
@@ -18,18 +18,21 @@ extension LogFolder {
             try disk.rename(path(of: names.temporaryManifest), to: path(of: names.manifest))
             try disk.syncFolder(path)
         } catch {
-            // The manifest first, which must not name what is missing; the one in the making last (`undoBeginning`).
+            // The order matters if the node crashes here. The manifest goes first, so that it never lists a missing file. The
+            // temporary manifest goes last, because it tells `undoBeginning` to remove a leftover base file.
             for name in [names.manifest, name, names.temporaryManifest] { try? disk.remove(path(of: name)) }
             throw error
         }
         take(manifest)
     }
 
-    /// No manifest, but one in the making: a log was to begin when its node was killed. If that names a base and what follows it,
-    /// all of that is there, and it gets its name. Else its files have never counted, since until then the data is elsewhere; they
-    /// go. The single file of old, if it was being adopted, goes back to where it was.
+    /// Recovers at startup from a crash during the creation of an AOF, which leaves a temporary manifest and no manifest.
+    ///
+    /// If the temporary manifest lists a base file and an incremental file, the AOF is complete, and only the manifest's rename is
+    /// left to do. Otherwise the base and incremental files are removed: the data is still where it was before, such as in the RDB
+    /// file. A single-file AOF (before Redis 7) that was being moved into the directory is moved back.
     package func undoBeginning(_ logger: Logger) {
-        // What cannot be looked at the inspection of the log finds out.
+        // Read errors are left for `LogInspector` to report.
         guard isMissing(names.manifest), let found = try? disk.list(path).map(\.name),
             let bytes = try? disk.read(path(of: names.temporaryManifest), from: 0, count: 16 << 20)
         else { return }
@@ -37,7 +40,8 @@ extension LogFolder {
             if manifest.base != nil {
                 return moveBack(path(of: names.temporaryManifest), to: path(of: names.manifest), logger)
             }
-            // Such increments are empty until their manifest has its name. If they are not, it has been lost.
+            // Without a base file, incremental files stay empty until their manifest is renamed. If one has data, the real manifest
+            // has been lost: keep the files, and let the start be refused.
             if manifest.increments.contains(where: { (try? disk.size(path(of: $0.name))) ?? 0 > 0 }) {
                 return
             }
@@ -52,7 +56,7 @@ extension LogFolder {
         moveBack(path(of: names.stem), to: names.stem, logger)
     }
 
-    /// Whether there is surely no file of that name.
+    /// Whether the file is known not to exist. False after any other error.
     private func isMissing(_ name: String) -> Bool {
         do throws(DiskError) {
             _ = try disk.size(path(of: name))

@@ -2,9 +2,9 @@ import Durability
 import Logging
 import Reactor
 
-// What a start takes out of the AOF stays beside it, under a name that no node loads or removes.
-extension LogFolder {
-    /// Copies a part of a file into a new one, durably. Returns its path.
+// Data that a start drops from the AOF is kept in a `.torn` or `.unlisted` file, which no node loads or removes.
+extension AOFFolder {
+    /// Copies a byte range of `file` to a new `.torn` file, and fsyncs it. Returns the copy's path.
     func saveCopy(of part: Range<Int>, in file: String) throws(DiskError) -> String {
         let copy = try unusedPath("\(file).torn")
         let pieceBytes = 4 << 20
@@ -17,7 +17,7 @@ extension LogFolder {
             try disk.syncFolder(path)
             return copy
         } catch {
-            // It may not have been created.
+            // Remove the partial copy, if it was created at all.
             try? disk.remove(copy)
             throw error
         }
@@ -32,8 +32,9 @@ extension LogFolder {
         return aside
     }
 
-    /// Sets aside the numbered files that may hold data which the listed ones lack, as after an older manifest has been restored.
-    /// Those that are older than the listed ones have been replaced by a rewrite.
+    /// Renames to `.unlisted` the base and incremental files that the manifest omits but that may hold newer data, as after an older
+    /// manifest has been restored. `removeUnlisted` would otherwise delete them. Files older than the listed ones are skipped,
+    /// because a rewrite has replaced them.
     func setAsideUnlisted(besides manifest: LogManifest, _ logger: Logger) throws(DiskError) {
         let entries: [DiskEntry]
         do throws(DiskError) { entries = try disk.list(path) } catch {

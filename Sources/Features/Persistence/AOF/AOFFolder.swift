@@ -5,41 +5,43 @@ import Logging
 import Reactor
 import Synchronization
 
-/// The folder of the append-only file and its manifest. Shared by all cores; its steps block, and are rare: the disk thread takes those of a
-/// rewrite, the first core those with which a log starts.
+/// The AOF's directory and its manifest. Shared by all cores. Its methods block on the disk and are rarely called: the disk thread
+/// calls them for a rewrite, and the first core when the AOF starts.
 ///
-/// Each start and each rewrite begins a new increment. Folders of earlier versions have one per core (a *generation*);
-/// they are read, and no longer written.
+/// Each start and each rewrite creates a new incremental file. Directories of earlier versions have one per core (together a
+/// *generation*); they are still read, but no longer written.
 ///
-/// The files are made, empty, before the manifest names them; the manifest is replaced as a whole, and one sync of the
-/// folder puts all names on the disk. So at every moment the manifest on the disk names files that are there.
-package final class LogFolder: Sendable {
+/// The manifest on disk must never list a missing file, or the next start is refused. So a file is created before the manifest lists
+/// it, the manifest is replaced by an atomic rename, and one fsync of the directory makes all the names durable.
+package final class AOFFolder: Sendable {
     /// `appenddirname`
     private let name: String
     private let place: Mutex<String>
     package let names: LogNames
     package let disk: any Disk
-    /// The manifest in force. Locked for a copy only: cores look at it while another changes it.
+    /// The current manifest. Locked only to copy it, so that cores can read it while another thread is writing the next one.
     private let shared: Mutex<LogManifest>
-    /// Held from reading the manifest to putting the next one in force, syncs and all.
+    /// Serializes manifest changes: held from reading the manifest until its successor is current, including the fsyncs.
     private let changing = Mutex<Void>(())
-    /// While a log begins, which counts only when its first base is whole: the manifest that is on the disk meanwhile.
+    /// The manifest that stays on disk while a new AOF waits for its first base file (empty if there is none). Until that base file
+    /// is complete, the new AOF's files are *provisional*: only the manifest in memory lists them, and a restart does not load them.
     private let replacing = Mutex<LogManifest?>(nil)
 
-    /// The last number that an increment has had. No other gets it again, also where the manifest has forgotten it: a core that was held
-    /// up may still write to the first.
+    /// The highest sequence number given to an incremental file. A number is never reused, even if the manifest no longer lists it: a
+    /// delayed core may still write to the old file of that name.
     private let lastNumber = Atomic<Int64>(0)
 
-    /// The manifest on the disk is not the one in force, and cannot be made it: a restart would not find what is acknowledged.
+    /// A manifest change failed and could not be rolled back. The manifest on disk may differ from the current one, so a restart
+    /// could miss acknowledged writes.
     package let isLost = Atomic<Bool>(false)
 
-    /// The folder from which this process keeps others out (`claim`).
+    /// The directory that this process has locked (`claim`).
     private let claimed = Mutex<(path: String, claim: FolderClaim)?>(nil)
 
-    /// Generations beyond which a rewrite makes one of them.
+    /// With more generations of incremental files than this, an automatic rewrite replaces them with one.
     package static let generationsMax = 64
 
-    /// The folder, whether it is there yet or not.
+    /// Does not create the directory, which need not exist yet.
     package init(name: String, names: LogNames, disk: any Disk, manifest: LogManifest = LogManifest()) {
         self.name = name
         place = Mutex("\(workingFolder())/\(name)")
@@ -48,9 +50,9 @@ package final class LogFolder: Sendable {
         shared = Mutex(manifest)
     }
 
-    /// Keeps other nodes out until this process ends, or its log begins in another folder: from files that two have written neither
-    /// could start again.
-    /// - Throws: EBUSY while another process has the folder.
+    /// Locks the directory until this process exits or starts its AOF in another directory. If two nodes wrote the same files,
+    /// neither could restart from them.
+    /// - Throws: EBUSY while another process holds the lock.
     package func claim() throws(DiskError) {
         let path = path
         let failure: DiskError? = claimed.withLock { claimed in
@@ -60,7 +62,7 @@ package final class LogFolder: Sendable {
             } catch  where error.errno == EWOULDBLOCK {
                 return DiskError(errno: EBUSY)
             } catch {
-                // No folder yet, or a file system without locks: whoever goes on finds out what else is wrong with it.
+                // The directory does not exist yet, or its file system has no locks. Later file operations report any other problem.
                 claimed = nil
             }
             return nil
@@ -68,33 +70,34 @@ package final class LogFolder: Sendable {
         if let failure { throw failure }
     }
 
-    /// Why a step in it has failed, in words that say what to do if another node has the folder.
+    /// The error text for a failed operation in the directory. If another process holds the lock, the text says what to do.
     package func reason(for error: DiskError) -> String {
         guard error.errno == EBUSY else { return "\(error)" }
         return "another process has \(path): stop it, or give this node a dir or appenddirname of its own"
     }
 
-    /// The whole path. Another one only while the log is off (`takeFromDisk`).
+    /// The directory's absolute path. It changes only while the AOF is off (`takeFromDisk`).
     package var path: String { place.withLock { $0 } }
 
-    /// The manifest in force.
+    /// The current manifest, from memory.
     package var manifest: LogManifest { shared.withLock { $0 } }
 
     /// A file's path.
     package func path(of name: String) -> String { "\(path)/\(name)" }
 
-    /// Goes by this manifest from now on.
+    /// Makes `manifest` the current one in memory. Writes nothing to disk.
     package func take(_ manifest: LogManifest) { shared.withLock { $0 = manifest } }
 
-    /// An increment that has been created.
+    /// An incremental file that has been created.
     package struct Increment: Sendable {
         package let path: String
         package let sequence: Int64
         package let hasChecksums: Bool
     }
 
-    /// Creates the next increment and adds it to the manifest.
-    /// - Parameter isProvisional: a log begins, and the manifest is written only with its first base.
+    /// Creates the next incremental file and adds it to the manifest.
+    /// - Parameter isProvisional: the file starts a new AOF, so the manifest is not written to disk until the first base file is
+    ///   complete.
     package func beginIncrement(hasChecksums: Bool, isProvisional: Bool = false) throws(DiskError)
         -> Increment
     {
@@ -104,7 +107,7 @@ package final class LogFolder: Sendable {
         }
     }
 
-    /// One change after the other. What `steps` makes of the manifest is in force if they have all succeeded.
+    /// Runs one manifest change at a time. The manifest that `steps` produces becomes current only if `steps` does not throw.
     private func change<Value>(
         _ steps: (inout LogManifest) throws(DiskError) -> Value
     ) throws(DiskError) -> Value {
@@ -126,8 +129,9 @@ package final class LogFolder: Sendable {
         try claim()
         let onDisk = replacing.withLock { $0 }
         let isProvisional = onDisk != nil
-        // Before the files that do not count yet, so that a start knows them (`undoBeginning`). Where there is a manifest, it
-        // does not name them.
+        // With no manifest on disk, create an empty temporary manifest before any provisional file. After a crash it tells
+        // `undoBeginning` to remove those files; without it, the start would be refused for a lost manifest. If a manifest exists, no
+        // marker is needed, because it does not list them.
         if onDisk?.files.isEmpty == true {
             try disk.create(path(of: names.temporaryManifest))
             try disk.syncFolder(path)
@@ -138,7 +142,7 @@ package final class LogFolder: Sendable {
         try setAside(name)
         try disk.create(path(of: name))
         lastNumber.store(sequence, ordering: .relaxed)
-        // Recovery requires checksums of a file that names a core.
+        // Recovery requires checksums in every file whose manifest entry has a `core`.
         new.increments.append(
             LogManifest.File(
                 name: name, sequence: sequence, kind: .increment, core: hasChecksums ? 0 : nil,
@@ -148,13 +152,13 @@ package final class LogFolder: Sendable {
         return Increment(path: path(of: name), sequence: sequence, hasChecksums: hasChecksums)
     }
 
-    /// The manifest on the disk becomes `manifest`: whole or not at all.
+    /// Replaces the manifest on disk atomically and durably. If the directory's fsync fails, rolls back to `old`.
     private func store(_ manifest: LogManifest, insteadOf old: LogManifest) throws(DiskError) {
         try replace(by: manifest)
         do throws(DiskError) {
             try disk.syncFolder(path)
         } catch {
-            // It has its name, and a restart would go by it.
+            // The rename has happened, so a restart would use the new manifest while this node keeps using the old one.
             putBack(old)
             throw error
         }
@@ -165,7 +169,7 @@ package final class LogFolder: Sendable {
         try disk.rename(path(of: names.temporaryManifest), to: path(of: names.manifest))
     }
 
-    /// The manifest on the disk is `old` again; one without files stands for none.
+    /// Rolls the manifest on disk back to `old`, or sets `isLost`. An `old` without files means that there was no manifest.
     private func putBack(_ old: LogManifest) {
         do throws(DiskError) {
             if old.files.isEmpty {
@@ -179,14 +183,14 @@ package final class LogFolder: Sendable {
         }
     }
 
-    /// The name that the next base will have.
+    /// The name and sequence number of the next base file.
     package func nextBase(isSnapshot: Bool) -> (name: String, sequence: Int64) {
         let sequence = (manifest.base?.sequence ?? 0) + 1
         return (names.base(sequence, isSnapshot: isSnapshot), sequence)
     }
 
-    /// A new base is whole and has its name: it takes the place of the old one and of the increments before
-    /// `firstSequence`. Returns what can be removed.
+    /// Writes a manifest in which a new base file replaces the old one and the incremental files before `firstSequence`. The base
+    /// file must be complete and have its final name. Returns the replaced files, which can now be removed.
     package func replaceBase(_ name: String, _ sequence: Int64, before firstSequence: Int64) throws(DiskError)
         -> [LogManifest.File]
     {
@@ -205,8 +209,9 @@ package final class LogFolder: Sendable {
         }
     }
 
-    /// The log has been off, and begins in `dir` as it is now: what another time has left in the folder is replaced. A manifest
-    /// that cannot be read stays, and so do files whose manifest is lost; then no log begins.
+    /// Prepares to switch the AOF on: locks the directory under the current `dir`, and reads the manifest of any earlier AOF there,
+    /// which the new AOF will replace. Throws if that manifest is unreadable, or if there are AOF files without a manifest, so that
+    /// files which could still be repaired are not overwritten.
     package func takeFromDisk() throws(DiskError) {
         place.withLock { $0 = "\(workingFolder())/\(name)" }
         try disk.makeFolder(path)
@@ -223,20 +228,22 @@ package final class LogFolder: Sendable {
         take(manifest)
     }
 
-    /// Whether there is a log without its manifest. One that was beginning is none (`undoBeginning`).
+    /// Whether the directory, which has no manifest, holds AOF data. Files beside a temporary manifest are not counted: they are
+    /// taken for an unfinished initial AOF (`undoBeginning`).
     private func hasOrphans() throws(DiskError) -> Bool {
         let entries = try disk.list(path)
         return entries.contains { names.holdsData($0.name) && $0.size > 0 }
             && !entries.contains { $0.name == names.temporaryManifest }
     }
 
-    /// A log that was to begin has not: its files go, and those of another time stay. What begins before the next attempt, on
-    /// cores that still log, counts as little.
+    /// Cleans up after the first rewrite of a new AOF has failed: returns to the manifest on disk, and removes the base and
+    /// incremental files that it does not list. An earlier AOF that it lists stays. `replacing` stays set, so an incremental file
+    /// that is created before the next attempt is provisional too.
     package func dropProvisional(_ logger: Logger) {
         guard let old = replacing.withLock({ $0 }), !isLost.load(ordering: .relaxed) else { return }
         take(old)
-        // If it were whole, the next start would go by it, whatever is gone by then; empty, it says that they do not count
-        // (`undoBeginning`).
+        // Empty the temporary manifest first, and remove it last. After a crash in between, `undoBeginning` would install a complete
+        // one although its files may be gone. An empty one makes it remove the remaining files.
         let temporary = path(of: names.temporaryManifest)
         do throws(DiskError) {
             try disk.create(temporary)
@@ -249,8 +256,8 @@ package final class LogFolder: Sendable {
 
     // MARK: Removing
 
-    /// Removes files that the manifest does not name any more. One that stays does no harm, but takes room: it is said.
-    /// Returns what has gone.
+    /// Removes files that the manifest no longer lists, and returns the names of those removed. A failure only wastes disk space, so
+    /// it is logged as a warning.
     @discardableResult
     package func remove(_ files: [String], _ logger: Logger) -> [String] {
         var removed: [String] = []
@@ -267,8 +274,8 @@ package final class LogFolder: Sendable {
         return removed
     }
 
-    /// Removes what an earlier run has left in the folder that its manifest does not name: files of a switch that was not
-    /// completed, and such as were to be removed. Only when the data is loaded. Returns their names.
+    /// Removes the base and incremental files that the manifest does not list, such as those of an interrupted rewrite or those that
+    /// a rewrite has replaced. At startup, call it only after the data has loaded. Returns the names of the removed files.
     @discardableResult
     package func removeUnlisted(_ logger: Logger) -> [String] {
         do throws(DiskError) {
@@ -277,7 +284,7 @@ package final class LogFolder: Sendable {
                 try disk.list(path).map(\.name).filter { names.isNumbered($0) && !known.contains($0) }, logger
             )
         } catch {
-            // Without a folder there is nothing in it.
+            // A missing directory has nothing to remove.
             if error != .notFound {
                 logger.warning("append-only file: \(path) could not be listed: \(error)")
             }
@@ -285,8 +292,8 @@ package final class LogFolder: Sendable {
         }
     }
 
-    /// Removes what a rewrite of redis-server has replaced and its manifest still names. Only when the data is loaded. The next
-    /// manifest does not name it. Returns the names.
+    /// Removes the history files: those that a rewrite by redis-server has replaced, but that its manifest still lists. Call it only
+    /// after the data has loaded. The next manifest omits them. Returns the names of the removed files.
     package func removeHistory(_ logger: Logger) -> [String] {
         let replaced = shared.withLock { manifest in
             defer { manifest.history = [] }
@@ -295,11 +302,11 @@ package final class LogFolder: Sendable {
         return remove(replaced.map(\.name), logger)
     }
 
-    /// Bytes of the files named now: for figures, and for when to rewrite. What cannot be looked at counts as nothing
-    /// here; whoever needs the file will say what is wrong with it.
+    /// The total size of the manifest's files, for statistics and automatic rewrites. A file whose size cannot be read counts as 0;
+    /// the code that needs the file reports the error.
     package var bytes: Int { manifest.files.reduce(0) { $0 + bytes(of: $1) } }
 
-    /// Those of the base.
+    /// The size of the base file; 0 if there is none.
     package var baseBytes: Int { manifest.base.map(bytes) ?? 0 }
 
     private func bytes(of file: LogManifest.File) -> Int { (try? disk.size(path(of: file.name))) ?? 0 }
