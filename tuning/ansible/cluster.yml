@@ -52,3 +52,15 @@
       ansible.builtin.import_role:
         name: coronet
         tasks_from: complete
+
+- name: Serve Memcached clients
+  hosts: coronet
+  become: true
+  strategy: linear
+  gather_facts: false
+  any_errors_fatal: true
+  tasks:
+    - name: Serve Memcached clients
+      ansible.builtin.import_role:
+        name: coronet
+        tasks_from: proxy

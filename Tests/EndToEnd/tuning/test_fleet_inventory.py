@@ -14,7 +14,10 @@ from support.fleet import PLAYBOOKS
 from support.fleet.role import DEFAULTS, ROLE
 
 problems = runpy.run_path(ROLE / "filter_plugins/coronet_variables.py")["coronet_variable_problems"]
+conflicts = runpy.run_path(ROLE / "filter_plugins/coronet_variables.py")["coronet_conflicts"]
 HOST = "127.0.0.1 coronet_zone=a"
+NOPASS = {"coronet_default_user": "nopass"}
+JOIN = {"coronet_join": "127.0.0.1:7000", "coronet_default_user": "password", "coronet_default_user_rules": "~* &* +@all"}
 
 
 @pytest.mark.parametrize(("playbook", "inventory", "options", "message"), [
@@ -25,6 +28,9 @@ HOST = "127.0.0.1 coronet_zone=a"
      "Did you mean coronet_maxmemory?"),
     ("cluster.yml", f"[coronet]\n{HOST} coronet-maxmemory=1gb", [], "Did you mean coronet_maxmemory?"),
     ("prepare.yml", f"[coronet]\n{HOST} coronet_maxmemory=48", [], "coronet_maxmemory must be 0, or a size of at least 1mb"),
+    ("cluster.yml", f"[coronet]\n{HOST} coronet_memcached_port=11211", [], "coronet_default_user must be nopass"),
+    ("cluster.yml", f"[coronet]\n{HOST} coronet_tls=no coronet_default_user=nopass coronet_memcached_port=6379", [],
+     "coronet_memcached_port and port must be different"),
 ])
 def test_the_playbooks_fail(tmp_path, playbook, inventory, options, message):
     (tmp_path / "inventory.ini").write_text(inventory + "\n")
@@ -58,10 +64,41 @@ def test_the_playbooks_fail(tmp_path, playbook, inventory, options, message):
     *[("coronet_timeout_seconds", seconds, "from 1 to 86400") for seconds in (0, "0", -1, "-1", 86401)],
     *[("coronet_rebalance_rate", rate, "from 0.001 to 1000000") for rate in (0, "0", -1, "fast", 1_000_001)],
     *[("coronet_placement", placement, "ring or ranges") for placement in ("range", "Ring", None, False, ["ranges"])],
+    ("coronet_tls", "none", "true or false"),
+    *[("coronet_default_user", state, "disabled, password or nopass") for state in (True, False, "on", "", None)],
+    *[("coronet_default_user_rules", rules, "one line of ACL rules") for rules in ("", None, "~* NOPASS", ">secret +get", "+get\n+set")],
+    *[("coronet_memcached_port", port, "from 1 to 65535") for port in (True, -1, 65536, "", "memcached")],
+    ("coronet_proxy_port", 0, "from 1 to 65535"),
+    *[("coronet_join", node, "address and port") for node in (True, None, "127.0.0.1", "localhost:6379", "127.0.0.1:0", ["127.0.0.1:1"])],
 ])
 def test_a_wrong_name_or_value_is_named(name, value, problem):
     [found] = problems({name: value}, DEFAULTS)
     assert name in found and problem in found
+
+
+@pytest.mark.parametrize(("given", "conflict"), [
+    ({}, ""),
+    (JOIN, ""),
+    (JOIN | NOPASS, ""),
+    (JOIN | {"coronet_default_user": "disabled", "coronet_join_user": "admin"}, ""),
+    (JOIN | {"coronet_join_user": "ops", "coronet_users": {"ops": "allkeys allcommands"}}, ""),
+    (NOPASS | {"coronet_memcached_port": "11211"}, ""),
+    (JOIN | {"coronet_default_user": "disabled"}, "default, which is disabled"),
+    (JOIN | {"coronet_default_user_rules": DEFAULTS["coronet_default_user_rules"]}, "in coronet_default_user_rules"),
+    (JOIN | {"coronet_join_user": "app"}, "in coronet_users"),
+    (JOIN | {"coronet_join_user": "replication"}, "coronet_join_user must be"),
+    (JOIN | {"coronet_placement": "ring"}, "no slot moves"),
+    (JOIN | NOPASS | {"coronet_memcached_port": 11211}, "cannot serve Memcached"),
+    (NOPASS | {"coronet_settings": {"Protected-Mode": True}}, "protected-mode must be no"),
+    (NOPASS | {"coronet_settings": {"requirepass": "secret"}}, "requirepass cannot be used"),
+    (NOPASS | {"coronet_memcached_port": 6380}, "coronet_proxy_port and coronet_memcached_port must be different"),
+    (NOPASS | {"coronet_memcached_port": 11211, "coronet_settings": {"memcached-port": 11211}}, "and memcached-port must be different"),
+    ({"coronet_default_user": "password", "coronet_memcached_port": 11211}, "must be nopass"),
+])
+def test_variables_that_contradict_each_other_are_named(given: dict[str, object], conflict: str) -> None:
+    assert problems(given, DEFAULTS) == []
+    found = conflicts(DEFAULTS | given, {"protected-mode": False})
+    assert len(found) == bool(conflict) and conflict in "".join(found)
 
 
 def test_the_defaults_and_their_forms_in_an_ini_file_are_valid():

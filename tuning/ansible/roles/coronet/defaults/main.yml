@@ -14,6 +14,15 @@ coronet_users:
   app: "~* &* +@all -@dangerous +info"
   proxy: "+info +cluster|info +cluster|nodes"
 coronet_remove_users: []
+coronet_tls: true
+coronet_default_user: disabled
+coronet_default_user_rules: "~* &* +@all -@dangerous +info"
+# 0: the hosts run no proxy.
+coronet_memcached_port: 0
+coronet_proxy_port: 6380
+# Empty: the hosts form a cluster of their own.
+coronet_join: ""
+coronet_join_user: default
 coronet_tune: true
 coronet_allow_link_reset: false
 coronet_tune_options: []

@@ -33,6 +33,7 @@ def main(address: str, port: str, *options: str) -> None:
 
     unsaved = re.search(r"^condition_unsaved_settings:.*would change ([^;]*)", ask("INFO", "health"), re.MULTILINE)
     json.dump({"users": ask("ACL", "USERS").split(), "connections": Counter(re.findall(r" user=(\S+)", ask("CLIENT", "LIST"))),
+               "default_is_on": bool(re.search(r"^user default (\S+ )*on\b", ask("ACL", "LIST"), re.MULTILINE)),
                "unsaved": unsaved[1].strip() if unsaved else "", "nodes": ask("CLUSTER", "NODES")}, sys.stdout)
 
 

@@ -1,6 +1,8 @@
 """Makes what is missing in the secrets directory: the CA, certificates, passwords, and the files that the nodes read these from.
 
 Runs on the control machine. Standard input is a JSON object with `directory`, `addresses`, `users` (name: rules) and `dry_run`.
+It may also have `tls` (false: no certificates), `nopass` (default needs no password), `unrestricted` (the users with all permissions),
+and `join_user` (the user of a Redis Cluster as which the nodes log in to each other).
 Prints a JSON object with the names of the files `written`, the `digests` of the files for the nodes, and as `logins` the digest of
 each replication.conf that the nodes would accept. It prints no secret.
 """
@@ -86,32 +88,48 @@ def quoted(text: str) -> str:
     return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
-def login(password: str) -> str:
-    return f"masteruser replication\nmasterauth {quoted(password)}\n"
+def logins(user: str, passwords: list[str]) -> list[str]:
+    """The text of replication.conf for each password."""
+    return [f"masteruser {user}\nmasterauth {quoted(password)}\n" for password in passwords] or ["# The nodes need no login.\n"]
+
+
+def make_certificates(store: Secrets, addresses: list[str]) -> None:
+    if not store.read("ca.crt"):
+        store.make_certificate("ca", "-days", "3650", "-subj", "/CN=coronet-ca", "-addext", "keyUsage=keyCertSign")
+    for address in filter(store.needs_certificate, addresses):
+        store.make_certificate(
+            address, "-days", "365", "-subj", f"/CN={address}", "-CA", f"{store.directory}/ca.crt", "-CAkey", f"{store.directory}/ca.key",
+            "-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName=IP:{address}")
+    for address in addresses:
+        if f"{address}.crt" not in store.written:
+            store.verify(address)
 
 
 def main() -> None:
     os.umask(0o077)
     request = json.load(sys.stdin)
     store = Secrets(Path(request["directory"]), request["dry_run"])
-    if not store.read("ca.crt"):
-        store.make_certificate("ca", "-days", "3650", "-subj", "/CN=coronet-ca", "-addext", "keyUsage=keyCertSign")
-    for address in filter(store.needs_certificate, request["addresses"]):
-        store.make_certificate(
-            address, "-days", "365", "-subj", f"/CN={address}", "-CA", f"{store.directory}/ca.crt", "-CAkey", f"{store.directory}/ca.key",
-            "-addext", "basicConstraints=CA:FALSE", "-addext", f"subjectAltName=IP:{address}")
-    for address in request["addresses"]:
-        if f"{address}.crt" not in store.written:
-            store.verify(address)
-    lines = ["user default off"]
+    has_tls, join_user = request.get("tls", True), request.get("join_user", "")
+    guarded = [user for user in request["users"] if user != "default" or not request.get("nopass")]
+    # The Redis nodes would accept nothing that is made up here.
+    if join_user in guarded and not store.read(f"{join_user}.password").strip():
+        sys.exit(f"coronet_join needs the password of the Redis nodes' user {join_user} in {store.directory}/{join_user}.password.")
+    if join_user and has_tls and not store.read("ca.crt"):
+        sys.exit(f"coronet_join needs the Redis nodes' CA in {store.directory}/ca.crt. If they have no TLS, set coronet_tls to false.")
+    if has_tls:
+        make_certificates(store, request["addresses"])
+    passwords = {user: store.passwords(user) if user in guarded else [] for user in request["users"]}
+    lines = [] if "default" in request["users"] else ["user default off"]
     for user, rules in sorted(request["users"].items()):
-        lines.append(" ".join(["user", user, "on", *(f"#{digest(password)}" for password in store.passwords(user)), rules]))
+        lines.append(" ".join(["user", user, "on", *([f"#{digest(password)}" for password in passwords[user]] or ["nopass"]), rules]))
     store.write("users.acl", "\n".join(lines) + "\n")
-    logins = [login(password) for password in store.passwords("replication")]
-    store.write("replication.conf", logins[0])
+    # The later users keep a node's login valid from the end of a join until its restart.
+    peers = [join_user or "replication", "replication", *request.get("unrestricted", [])]
+    accepted = [text for user in dict.fromkeys(peers) for text in logins(user, passwords[user])]
+    store.write("replication.conf", accepted[0])
     names = ["ca.crt", "users.acl", "replication.conf", *(f"{host}.{kind}" for host in request["addresses"] for kind in ("crt", "key"))]
     digests = {name: digest(store.read(name)) for name in names}
-    json.dump({"written": sorted(store.written), "digests": digests, "logins": [digest(text) for text in logins]}, sys.stdout)
+    json.dump({"written": sorted(store.written), "digests": digests, "logins": [digest(text) for text in accepted]}, sys.stdout)
 
 
 if __name__ == "__main__":

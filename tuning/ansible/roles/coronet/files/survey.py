@@ -31,6 +31,7 @@ RUNTIME = Path("/run/coronet")
 #: The directives that the role relies on, with the node's defaults. None of them is secret.
 DEFAULTS = {
     "bind": "* -::*", "port": "6379", "tls-port": "0", "cluster-announce-ip": "", "cluster-announce-tls-port": "0",
+    "cluster-announce-port": "0",
     "tls-cluster": "no", "tls-replication": "no", "tls-auth-clients": "yes", "cluster-enabled": "no", "availability-zone": "",
     "cluster-config-file": "nodes.conf", "dbfilename": "dump.rdb", "appendonly": "no", "appenddirname": "appendonlydir",
     "appendfilename": "appendonly.aof", "aclfile": "", "tls-cert-file": "", "tls-key-file": "", "tls-ca-cert-file": "",
@@ -174,7 +175,7 @@ def process(pid: int) -> dict[str, Any]:
 def listener(address: str, port: str) -> str:
     """`free`, `taken`, or `elsewhere` for an address that is not this host's own, as behind NAT."""
     if not port.isdigit() or int(port) > 65535:
-        sys.exit(f"tls-port {port} is not a port number.")
+        sys.exit(f"port or tls-port is {port}, which is not a port number.")
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -189,8 +190,15 @@ def listener(address: str, port: str) -> str:
 def node(pid: int, address: str, old: str, new: str) -> dict[str, Any]:
     """The node's process, and its settings under the `current` and the `wanted` configuration."""
     state, wanted = process(pid), settings(new)
-    return state | {"address": address, "current": settings(old), "wanted": wanted, "listener": listener(address, wanted["tls-port"]),
+    port = wanted["port" if wanted["tls-port"] == "0" else "tls-port"]
+    return state | {"address": address, "current": settings(old), "wanted": wanted, "listener": listener(address, port),
                     "keeps_cluster_file": os.path.realpath(wanted["cluster-config-file"]) == state["cluster_file"]}
+
+
+def proxy_owner() -> str:
+    """Who has written proxy.env: `nobody`, the `playbook` or the `operator`."""
+    text = read(CONFIGURATION / "proxy.env")
+    return "nobody" if not text else "playbook" if "\nANSIBLE_STAMP=" in text else "operator"
 
 
 def host(address: str, text: str) -> dict[str, Any]:
@@ -205,6 +213,7 @@ def host(address: str, text: str) -> dict[str, Any]:
         "uptime_seconds": int(time.monotonic() - int(state["ExecMainStartTimestampMonotonic"]) / 1e6),
         "restart_needed": runs_old_program or (RUNTIME / "restart-needed").exists(),
         "reload_needed": (RUNTIME / "reload-needed").exists(),
+        "proxy_owner": proxy_owner(),
         "irqbalance": irqbalance["ActiveState"] == "active" or irqbalance["UnitFileState"] == "enabled",
     }
 

@@ -31,9 +31,15 @@ def read_nodes(text: str) -> State:
             "serves_slots": slot_count(myself) > 0, "knows_all_slots": slot_count(nodes) == SLOT_COUNT}
 
 
+def port_directives(settings: State) -> tuple[str, str]:
+    """The directives for the port that the playbook uses, and for its announced number."""
+    return ("port", "cluster-announce-port") if settings["tls-port"] == "0" else ("tls-port", "cluster-announce-tls-port")
+
+
 def coronet_port(settings: State) -> str:
     """The port at which the control machine and the other nodes reach a node with these settings."""
-    return str(settings["tls-port" if settings["cluster-announce-tls-port"] == "0" else "cluster-announce-tls-port"])
+    own, announced = port_directives(settings)
+    return str(settings[own if settings[announced] == "0" else announced])
 
 
 def coronet_membership(process: State, answer: str) -> State:
@@ -54,7 +60,27 @@ def coronet_state(survey: State, answer: str) -> State:
     return survey | (coronet_membership(survey, answer) if survey["running"] else read_nodes(wanted["nodes"])) | {
         "port": coronet_port(wanted), "node": f"{survey['address']}:{coronet_port(wanted)}", "zone": wanted["availability-zone"],
         "users": told["users"], "connections": told["connections"], "unsaved": told.get("unsaved", ""),
+        "default_is_on": told.get("default_is_on", False),
         "directories": sorted({wanted["dir"], *(str(PurePosixPath(path).parent) for path in paths)} - {"/dev"})}
+
+
+def transport_problems(wanted: State, has_tls: bool) -> Iterator[str]:
+    """Settings that contradict coronet_tls."""
+    if not has_tls:
+        for name, off in (("tls-port", "0"), ("tls-cluster", "no"), ("tls-replication", "no")):
+            if wanted[name] != off:
+                yield f"{name} must be {off} while coronet_tls is false. For clients with and without TLS, keep coronet_tls and set port."
+        if wanted["port"] == "0":
+            yield "port must not be 0 while coronet_tls is false."
+        return
+    if wanted["tls-port"] == "0":
+        yield ("tls-port must not be 0, because the playbook connects with TLS. Set port to serve clients without TLS too, "
+               "or coronet_tls to false for a cluster without TLS.")
+    if wanted["tls-auth-clients"] == "yes":
+        yield "tls-auth-clients must be no or optional, because the playbook logs in without a certificate."
+    for name in ("tls-cluster", "tls-replication"):
+        if wanted[name] != "yes" and wanted["port"] == "0":
+            yield f"{name} must be yes while port is 0."
 
 
 def unusable_settings(host: State) -> Iterator[str]:
@@ -62,13 +88,7 @@ def unusable_settings(host: State) -> Iterator[str]:
     wanted, address = host["wanted"], host["address"]
     if wanted["cluster-enabled"] != "yes":
         yield "cluster-enabled must be yes."
-    if wanted["tls-port"] == "0":
-        yield "tls-port must not be 0, because the playbook connects with TLS. Set port to serve clients without TLS too."
-    if wanted["tls-auth-clients"] == "yes":
-        yield "tls-auth-clients must be no or optional, because the playbook logs in without a certificate."
-    for name in ("tls-cluster", "tls-replication"):
-        if wanted[name] != "yes" and wanted["port"] == "0":
-            yield f"{name} must be yes while port is 0."
+    yield from transport_problems(wanted, host.get("choices", {}).get("coronet_tls", True))
     if wanted["cluster-announce-ip"] not in ("", address):
         yield f"cluster-announce-ip must be the host's coronet_address, {address}. Set that variable instead."
     # A host name may stand for the address.
@@ -99,7 +119,10 @@ def harmful_changes(host: State) -> Iterator[str]:
     if not host["running"] and data in current["existing"] and data not in wanted["existing"]:
         yield (f"The stopped member's data is in {current[data]}, which it would not load under the new dir, dbfilename, appendonly, "
                f"appenddirname or appendfilename. Run the playbook with the earlier settings first.")
-    for name in ("tls-port", "cluster-announce-tls-port", "tls-cluster"):
+    if current["cluster-enabled"] == "yes" and port_directives(current) != port_directives(wanted):
+        yield "coronet_tls cannot change on a member, which would lose contact with the cluster."
+        return
+    for name in (*port_directives(wanted), "tls-cluster"):
         if current["cluster-enabled"] == "yes" and current[name] != wanted[name]:
             yield f"{name} cannot change from {current[name]} to {wanted[name]} on a member, which would lose contact with the cluster."
 
@@ -108,17 +131,22 @@ def coronet_obstacles(host: State, hosts: list[State]) -> list[str]:
     """Why the playbook must leave this host alone, in sentences. `hosts` are all that the run has."""
     found = [*unusable_settings(host), *harmful_changes(host)]
     if not host["running"] and host["listener"] == "taken":
-        found.append(f"coronet.service is not running, but another process listens on {host['address']}:{host['wanted']['tls-port']}.")
+        port = host["wanted"][port_directives(host["wanted"])[0]]
+        found.append(f"coronet.service is not running, but another process listens on {host['address']}:{port}.")
     if len(names := [other["name"] for other in hosts if other["address"] == host["address"]]) > 1:
         found.append(f"{' and '.join(names)} have the same coronet_address.")
+    found += [f"{name} must be the same on all hosts." for name, value in host.get("choices", {}).items()
+              if any(other["choices"][name] != value for other in hosts)]
     return found
 
 
 def coronet_removals(host: State, changes: dict[str, list[str]], users: list[str], consent: list[str] | str, *,
                      reloads: bool, restarts: bool) -> dict[str, list[str]]:
     """The `lines` that name what the node loses, and the removed users that may have connections and are `unconsented`."""
-    kept = users if host["wanted"]["aclfile"] == OWN_FILES["aclfile"] else host["wanted"]["users"]
-    removed = sorted(set(host["users"]) - {"default", *kept}) if reloads or restarts else []
+    kept = users if host["wanted"]["aclfile"] == OWN_FILES["aclfile"] else ["default", *host["wanted"]["users"]]
+    # Turning default off locks its clients out as a removal does.
+    present = {user for user in host["users"] if user != "default" or host["default_is_on"]}
+    removed = sorted(present - set(kept)) if reloads or restarts else []
     counts = {user: "unknown" if host["connections"] is None else host["connections"].get(user, 0) for user in removed}
     lines = [f"Removes the user {user} (connections: {count})." for user, count in counts.items()]
     lines += [f"Removes the setting {name}." for name in changes.get("removed", [])]

@@ -1,4 +1,4 @@
-"""The filter `coronet_plan`: how the inventory's new hosts join a cluster. Pure."""
+"""The filters `coronet_plan` and `coronet_join_plan`: how the inventory's new hosts join a cluster. Pure."""
 
 import re
 from collections import Counter
@@ -70,6 +70,33 @@ def coronet_plan(status: str, hosts: list[dict[str, Any]], replicas: int) -> dic
             "problems": problems(shards, zones) if moves_slots and replicas else []}
 
 
+def coronet_join_plan(status: str, hosts: list[dict[str, Any]]) -> dict[str, Any]:
+    """New hosts become replicas in a cluster that others have made. Each goes to the shard with the fewest hosts of the inventory.
+
+    `hosts` have a `node`, a `zone` and `member`. The result has the arguments of each `coronet cluster add` as `additions`, the members
+    that the inventory lacks as `strangers`, and as `outsiders` the hosts that are members of another cluster.
+    """
+    shards, members = read_status(status)
+    zones = {str(host["node"]): str(host["zone"]) for host in hosts}
+    # An interrupted `add` leaves a primary without slots.
+    own = {shard.nodes[0]: [node for node in shard.nodes if node in zones] for shard in shards if shard.has_slots}
+    free = [node for node in zones if not any(node in nodes for nodes in own.values())]
+    additions = []
+    while free:
+        primary = min(own, key=lambda primary: len(own[primary]))
+        # A shard's first host is its future primary, so those are spread over the zones.
+        rivals = own[primary] or [nodes[0] for nodes in own.values() if nodes]
+        # Of the other zones, take the one whose hosts are the hardest to place in the shards that still wait.
+        waiting = [node for nodes in own.values() if len(nodes) == len(own[primary]) for node in nodes]
+        used, pressure = Counter(zones[node] for node in rivals), Counter(zones[node] for node in free + waiting)
+        node = min(free, key=lambda node: (used[zones[node]], -pressure[zones[node]]))
+        free.remove(node)
+        own[primary].append(node)
+        additions.append([node, "--replica-of", primary])
+    return {"additions": additions, "strangers": [node for node in members if node not in zones],
+            "outsiders": [host["node"] for host in hosts if host["member"] and host["node"] not in members]}
+
+
 def problems(shards: list[Shard], zones: dict[str, str]) -> list[str]:
     found = [f"The new shard of {shard.nodes[0]} would have no replica in another zone."
              for shard in shards if not shard.has_slots and len({zones[node] for node in shard.nodes}) == 1]
@@ -81,4 +108,4 @@ def problems(shards: list[Shard], zones: dict[str, str]) -> list[str]:
 
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        return {"coronet_plan": coronet_plan}
+        return {"coronet_plan": coronet_plan, "coronet_join_plan": coronet_join_plan}

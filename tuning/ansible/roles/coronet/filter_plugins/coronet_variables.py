@@ -1,6 +1,7 @@
-"""The filter `coronet_variable_problems`: mistakes in the names and values of the operator's variables. Pure."""
+"""Filters that find mistakes in the names and values of the operator's variables, and contradictions between them. Pure."""
 
 import difflib
+import ipaddress
 import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
@@ -25,6 +26,34 @@ def is_maxmemory(value: object) -> bool:
 
 def is_rate(value: object) -> bool:
     return bool(re.fullmatch(r"[0-9]*[.]?[0-9]+", str(value))) and 0.001 <= float(str(value)) <= 1_000_000
+
+
+def is_port(value: object) -> bool:
+    return bool(re.fullmatch("[1-9][0-9]{0,4}", str(value))) and int(str(value)) <= 65535
+
+
+def is_node(value: object) -> bool:
+    address, _, port = str(value).rpartition(":")
+    try:
+        ipaddress.IPv4Address(address)
+    except ValueError:
+        return False
+    return is_port(port)
+
+
+def is_permissions(value: object) -> bool:
+    """Whether the rules leave the user's state and passwords alone."""
+    return isinstance(value, str) and is_line(value) and bool(value.strip()) and not any(
+        word[0] in "><#!" or word in ("on", "off", "nopass", "resetpass", "reset") for word in value.lower().split())
+
+
+def coronet_unrestricted(users: Mapping[str, str]) -> list[str]:
+    """The users that may run every command on every key."""
+    def has_all(words: set[str]) -> bool:
+        takes_away = any(word.startswith(("-", "nocommands", "resetkeys")) or word in ("off", "reset") for word in words)
+        return bool(words & {"+@all", "allcommands"} and words & {"~*", "allkeys"}) and not takes_away
+
+    return [name for name, rules in users.items() if has_all(set(rules.lower().split()))]
 
 
 def setting_problems(settings: Mapping[Any, Any]) -> Iterator[str]:
@@ -52,6 +81,16 @@ def expected(name: str, value: Any, default: object) -> str:
         return "" if is_rate(value) else "a number from 0.001 to 1000000"
     if name == "coronet_placement":
         return "" if value in ("", "ring", "ranges") else "ring or ranges"
+    if name == "coronet_default_user":
+        return "" if value in ("disabled", "password", "nopass") else "disabled, password or nopass"
+    if name == "coronet_default_user_rules":
+        return "" if is_permissions(value) else "one line of ACL rules, without on, off, nopass or a password"
+    if name == "coronet_memcached_port":
+        return "" if str(value) == "0" or is_port(value) else "a port from 1 to 65535, or 0 for none"
+    if name == "coronet_proxy_port":
+        return "" if is_port(value) else "a port from 1 to 65535"
+    if name == "coronet_join":
+        return "" if value == "" or is_node(value) else "the IPv4 address and port of a Redis node, such as 192.0.2.101:6379"
     if name == "coronet_remove_users":
         return "" if isinstance(value, (list, str)) else "a list of names"
     if isinstance(default, bool):
@@ -76,6 +115,45 @@ def coronet_variable_problems(given: Mapping[str, Any], defaults: Mapping[str, A
     return found
 
 
+def join_conflicts(values: Mapping[str, Any]) -> Iterator[str]:
+    user = values["coronet_join_user"]
+    if not values["coronet_join"]:
+        return
+    rules = {**values["coronet_users"], "admin": "~* +@all", "default": values["coronet_default_user_rules"]}
+    if user == "default" and values["coronet_default_user"] == "disabled":
+        yield ("coronet_join logs in as default, which is disabled. Set coronet_default_user to password or nopass, as on the Redis "
+               "nodes, or name another of their users in coronet_join_user.")
+    elif user not in rules:
+        yield "coronet_join_user must be default, admin or one of coronet_users."
+    elif user not in coronet_unrestricted(rules):
+        where = "coronet_default_user_rules" if user == "default" else "coronet_users"
+        yield f'With coronet_join, the playbook and the nodes log in as {user}. Give it the rules "~* &* +@all" in {where}.'
+    if int(values["coronet_memcached_port"]):
+        yield "coronet_memcached_port cannot be used with coronet_join, because Redis nodes cannot serve Memcached requests."
+    if values["coronet_placement"]:
+        yield "coronet_placement cannot be used with coronet_join, because the hosts join as replicas and no slot moves."
+
+
+def coronet_conflicts(values: Mapping[str, Any], base_settings: Mapping[str, Any]) -> list[str]:
+    """`values` has every variable, and each is valid alone. `base_settings` are the role's directives."""
+    found = list(join_conflicts(values))
+    settings = {str(name).lower(): value for name, value in (*base_settings.items(), *values["coronet_settings"].items())}
+    default_user = values["coronet_default_user"]
+    if default_user == "nopass" and str(settings.get("protected-mode")).lower() not in ("false", "no"):
+        found.append("protected-mode must be no while coronet_default_user is nopass, or the nodes would refuse all other hosts.")
+    if default_user != "disabled" and settings.get("requirepass"):
+        found.append("requirepass cannot be used with coronet_default_user. Set that to password, and write default.password instead.")
+    if int(values["coronet_memcached_port"]):
+        if default_user != "nopass":
+            found.append("coronet_memcached_port serves clients that do not log in, so coronet_default_user must be nopass.")
+        taken = {str(settings.get(name)): name for name in ("port", "tls-port", "metrics-port", "memcached-port", "cluster-port")}
+        for name in ("coronet_memcached_port", "coronet_proxy_port"):
+            if (other := taken.setdefault(str(values[name]), name)) != name:
+                found.append(f"{name} and {other} must be different ports.")
+    return found
+
+
 class FilterModule:
     def filters(self) -> dict[str, Callable[..., Any]]:
-        return {"coronet_variable_problems": coronet_variable_problems}
+        return {"coronet_variable_problems": coronet_variable_problems, "coronet_conflicts": coronet_conflicts,
+                "coronet_unrestricted": coronet_unrestricted}

@@ -4,7 +4,8 @@
   ansible.builtin.command:
     argv: >-
       {{ coronet_as_admin + [ansible_playbook_python, role_path ~ '/files/ask_node.py', coronet_address,
-                             coronet_surveyed.current | coronet_port] + coronet_login }}
+                             coronet_surveyed.current | coronet_port]
+         + (coronet_tls_options if coronet_surveyed.current['tls-port'] != '0' else []) + ['--user', 'admin'] }}
   register: coronet_answer
   # 75 is a node that is loading its data.
   until: coronet_answer.rc | default(0) != 75

@@ -8,7 +8,10 @@
     coronet_create: >-
       {{ coronet_cluster + ['create'] + coronet_nodes
          + ['--replicas', coronet_replicas | string, '--placement', coronet_placement or 'ring'] + coronet_login }}
-    coronet_any_node: "{{ coronet_seed or coronet_nodes[0] }}"
+    coronet_any_node: "{{ coronet_join or coronet_seed or coronet_nodes[0] }}"
+    coronet_creates: "{{ coronet_seed == '' and coronet_join == '' }}"
+    # Redis and Coronet members differ in their users, settings and versions, and each difference is a warning.
+    coronet_strictness: "{{ [] if ansible_check_mode or coronet_join else ['--strict'] }}"
     coronet_consent: "{{ '--dry-run' if ansible_check_mode else '--yes' }}"
     # It exists from before new shards join until they have their share of the slots.
     coronet_rebalance_note: "{{ coronet_secrets_path }}/rebalance-needed"
@@ -20,7 +23,7 @@
       when: groups.coronet_restarting is defined
 
     - name: Create the cluster
-      when: coronet_seed == '' and not ansible_check_mode
+      when: coronet_creates | bool and not ansible_check_mode
       block:
         # It is easier to correct the inventory now than to reshape a cluster.
         - name: Require a layout without warnings
@@ -39,10 +42,14 @@
       ansible.builtin.debug:
         msg: A cluster of {{ coronet_nodes | join(', ') }} would be created.
       changed_when: true
-      when: coronet_seed == '' and ansible_check_mode
+      when: coronet_creates | bool and ansible_check_mode
+
+    - name: Join the Redis Cluster
+      ansible.builtin.import_tasks: join.yml
+      when: coronet_join != ''
 
     - name: Grow the cluster
-      when: coronet_seed != ''
+      when: coronet_seed != '' and coronet_join == ''
       block:
         - name: Plan the changes of membership
           ansible.builtin.import_tasks: plan.yml
@@ -95,14 +102,14 @@
     # Some health conditions outlast their cause by up to a minute. In check mode, the changes above may be the cure for a warning.
     - name: Run coronet cluster check --strict
       ansible.builtin.command:
-        argv: "{{ coronet_cluster + ['check', coronet_any_node] + ([] if ansible_check_mode else ['--strict']) + coronet_login }}"
+        argv: "{{ coronet_cluster + ['check', coronet_any_node] + coronet_strictness + coronet_login }}"
       register: coronet_check
       until: coronet_check.rc == 0
       retries: 15
       delay: 5
       changed_when: false
       check_mode: false
-      when: coronet_seed != '' or not ansible_check_mode
+      when: not (coronet_creates | bool and ansible_check_mode)
 
     - name: Show the result
       ansible.builtin.debug:

@@ -22,7 +22,19 @@
     fail_msg: >-
       Each host needs a coronet_zone, and an IPv4 address as its name, ansible_host or coronet_address.
       Zones and users have names of letters, digits, '_', '.' and '-'. The users default, admin and replication are the playbook's own.
+      To turn default on, set coronet_default_user.
     quiet: true
+
+- name: Check that the variables agree with each other
+  ansible.builtin.assert:
+    that: coronet_problems == []
+    fail_msg: "{{ coronet_problems | join(' ') }}"
+    quiet: true
+  vars:
+    coronet_names: "{{ lookup('ansible.builtin.file', role_path ~ '/defaults/main.yml') | from_yaml | list }}"
+    coronet_problems: >-
+      {{ dict(coronet_names | zip(query('ansible.builtin.vars', *coronet_names)))
+         | coronet_conflicts(coronet_base_settings | combine(coronet_chosen_settings)) }}
 
 - name: Read the package and the control machine's tools
   ansible.builtin.command:
@@ -58,11 +70,27 @@
       Move its settings to coronet_settings, and set coronet_overwrite_config to true.
     quiet: true
 
+- name: Refuse to overwrite somebody else's proxy
+  ansible.builtin.assert:
+    that: coronet_surveyed.proxy_owner != 'operator' or coronet_overwrite_config | bool
+    fail_msg: >-
+      /etc/coronet/proxy.env was not written by this playbook, and coronet_memcached_port would replace it.
+      Set coronet_overwrite_config to true to allow that.
+    quiet: true
+  when: coronet_memcached_port | int > 0
+
 - name: Refuse to replace a cluster's CA and passwords
   ansible.builtin.assert:
     that: not coronet_surveyed.digests['ca.crt'] or (coronet_secrets_path ~ '/ca.crt') is exists
     fail_msg: This host has a CA, but {{ coronet_secrets_path }} has none. Set coronet_secrets to this cluster's directory.
     quiet: true
+
+- name: Refuse to replace the passwords of a cluster without TLS
+  ansible.builtin.assert:
+    that: not coronet_surveyed.digests['replication.conf'] or (coronet_secrets_path ~ '/admin.password') is exists
+    fail_msg: This host has passwords, but {{ coronet_secrets_path }} has none. Set coronet_secrets to this cluster's directory.
+    quiet: true
+  when: not coronet_tls | bool
 
 - name: Ask the running node
   ansible.builtin.import_tasks: ask.yml
@@ -77,6 +105,7 @@
     coronet_identity:
       name: "{{ inventory_hostname }}"
       started: "{{ coronet_started }}"
+      choices: "{{ coronet_choices }}"
 
 - name: Refuse settings that would cut the node off
   ansible.builtin.assert:
@@ -86,22 +115,8 @@
   vars:
     coronet_problems: "{{ coronet_host | coronet_obstacles(ansible_play_hosts | map('extract', hostvars, 'coronet_host') | list) }}"
 
-- name: Make the CA, certificates and passwords
-  ansible.builtin.command:
-    argv: ["{{ ansible_playbook_python }}", "{{ role_path }}/files/credentials.py"]
-    stdin: "{{ coronet_request | to_json }}"
-  vars:
-    coronet_request:
-      directory: "{{ coronet_secrets_path }}"
-      addresses: "{{ ansible_play_hosts | map('extract', hostvars, ['coronet_host', 'address']) | list }}"
-      users: "{{ coronet_users | combine(coronet_own_users) }}"
-      dry_run: "{{ ansible_check_mode }}"
-  register: coronet_credentials
-  changed_when: coronet_credentials.rc == 0 and (coronet_credentials.stdout | from_json).written != []
-  check_mode: false
-  run_once: true
-  delegate_to: localhost
-  become: false
+- name: Prepare the secrets
+  ansible.builtin.import_tasks: secrets.yml
 
 - name: Compare the host with the inventory
   ansible.builtin.import_tasks: compare.yml

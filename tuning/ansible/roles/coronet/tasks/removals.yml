@@ -4,7 +4,7 @@
   ansible.builtin.set_fact:
     coronet_removals: >-
       {{ coronet_host | coronet_removals(coronet_changes.stdout | default('{}') | from_json,
-                                         coronet_users | combine(coronet_own_users) | list, coronet_remove_users,
+                                         coronet_all_users | list, coronet_remove_users,
                                          reloads=coronet_reloads | bool, restarts=coronet_restarts | bool) }}
   vars:
     # The rolling restart for one member can include any other.
@@ -24,7 +24,8 @@
     that: coronet_removals.unconsented == []
     fail_msg: >-
       This run would remove users that are in use, and close their connections: {{ coronet_removals.unconsented | join(', ') }}.
-      coronet_users replaces the default users, so list every user there. To remove these, name them in coronet_remove_users,
+      coronet_users replaces the default users, so list every user there; default needs coronet_default_user.
+      To remove these, name them in coronet_remove_users,
       or add -e coronet_remove_users={{ coronet_removals.unconsented | join(',') }}
     quiet: true
 
@@ -34,5 +35,6 @@
     fail_msg: >-
       replication.password lacks the password with which this node logs in to its primary, so replication would break.
       Keep that password as a further line until a run has restarted the nodes with the new one.
+      After a join, keep the password and rules of coronet_join_user until a run without coronet_join has restarted the nodes.
     quiet: true
   when: coronet_host.member and coronet_host.running

@@ -20,6 +20,11 @@
 
     - name: Plan the changes of membership
       ansible.builtin.import_tasks: plan.yml
+      when: coronet_join == ''
+
+    - name: Plan the join
+      ansible.builtin.import_tasks: join_plan.yml
+      when: coronet_join != ''
 
 - name: Tune the host as far as that needs no link reset
   ansible.builtin.import_tasks: tune.yml
@@ -38,6 +43,24 @@
         state: directory
         mode: "0755"
 
+    # In protected mode, a node refuses all other hosts from the moment that default has no password.
+    - name: Leave protected mode before default loses its password
+      when: coronet_default_user == 'nopass'
+      block:
+        - name: Turn protected mode off for an unplanned restart
+          ansible.builtin.lineinfile:
+            path: /etc/coronet/coronet.conf
+            regexp: "^protected-mode "
+            line: protected-mode no
+          diff: false
+
+        - name: Turn protected mode off in the running node
+          ansible.builtin.command:
+            argv: "{{ coronet_redis_cli + ['CONFIG', 'SET', 'protected-mode', 'no'] }}"
+          changed_when: true
+          delegate_to: localhost
+          become: false
+
     - name: Copy the secrets
       ansible.builtin.import_tasks: files.yml
       vars:
@@ -45,9 +68,10 @@
 
     - name: Load the users and certificates
       ansible.builtin.command:
-        argv: "{{ coronet_as_admin + ['redis-cli', '-e', '-h', coronet_address, '-p', coronet_host.port] + coronet_login + item }}"
+        argv: "{{ coronet_redis_cli + item }}"
       # Setting a TLS directive reads all TLS files again. Unlike SIGHUP, it reports a file that cannot be used.
       loop: [[CONFIG, SET, tls-cert-file, "{{ coronet_host.current['tls-cert-file'] }}"], [ACL, LOAD]]
+      when: coronet_tls | bool or item[0] == 'ACL'
       changed_when: true
       delegate_to: localhost
       become: false
@@ -79,6 +103,14 @@
       {{ groups.coronet | map('extract', hostvars) | selectattr('coronet_outdated') | rejectattr('coronet_starts')
          | map(attribute='coronet_host') | list }}
   block:
+    - name: Refuse a rolling restart that would include Redis nodes
+      ansible.builtin.assert:
+        that: coronet_join == '' or coronet_seed != '' and coronet_joining.strangers == []
+        fail_msg: >-
+          The nodes need a rolling restart, and the playbook does none while Redis nodes are members.
+          Finish the migration with the earlier package and settings, and then remove coronet_join.
+        quiet: true
+
     - name: Require that the playbook can restart every member
       ansible.builtin.assert:
         that: coronet_seed != '' and coronet_joining.strangers == []
