@@ -1,5 +1,7 @@
 """The parts of the README and the manual that `perf/headline` writes, all from one result."""
 
+import functools
+import itertools
 import math
 import statistics
 from collections.abc import Callable
@@ -16,12 +18,20 @@ CHART, SAMPLES = "perf/charts/headline.svg", "perf/charts/headline.json"
 PIPELINES = {1: "no pipelining", 16: "pipeline of 16"}
 SIZES = {64: "64 B", 1024: "1 KiB"}
 LOADS = {(size, pipeline): f"{SIZES[size]}, {PIPELINES[pipeline]}" for size in SIZES for pipeline in PIPELINES}
-LOADED, BOUND, GOAL = "headline-latency", "p99 under 1 ms", "200,000/s"
-BOUND_MICROS = 1000
+LOADED, SECURED, SECOND_CORE = "headline-latency", "headline-production", "headline-second-core"
+GOAL_RATE, BOUND_MICROS = 200_000, 1000
+# The pipeline depth of the curve of p99 against the rate.
+CURVE_PIPELINE = 16
+# Where the curve has an overloaded server: far above the top of the chart.
+OVERLOADED_MICROS = 2_000_000
+# The cell of SECURED at partial load.
+PARTIAL = "pipeline 1, 30,000/s"
 P99, OUTSIDE_P99 = "latencyMicrosP99", "outsideMicrosP99"
 
 # Where samples are: a scenario, one of its cells and a server.
 Place = tuple[str, str, str]
+# A table's row titles, each with what gives a server's figure. The figure is empty if it was not measured.
+Rows = dict[str, Callable[[str], str]]
 
 
 def _one_core(size: int, pipeline: int, server: str = "coronet") -> Place:
@@ -40,10 +50,10 @@ def _key_overhead(result: Result, size: int, server: str = "coronet") -> float:
     return _median(result, ("headline-memory", f"{size} B with a TTL", server), "residentBytesPerKey")
 
 
-def _titles(result: Result) -> dict[str, str]:
+def _titles(result: Result, has_floor: bool = False) -> dict[str, str]:
     """What readers call each server that was measured."""
     peers = {name: f"{name.capitalize()} {result.programs[name]['version']}" for name in ("redis", "valkey")}
-    return {"coronet": "Coronet"} | peers | ({"floor": "Floor"} if "floor" in result.programs else {})
+    return {"coronet": "Coronet"} | peers | ({"floor": "Floor"} if has_floor and "floor" in result.programs else {})
 
 
 def _samples(result: Result, place: Place) -> list[dict[str, float]]:
@@ -64,32 +74,73 @@ def _latency(result: Result, cell: str, server: str, metric: str) -> float:
     return float(statistics.median(found + [math.inf] * (max(1, wanted) - len(found))))
 
 
-def _goal(result: Result, server: str, metric: str) -> str:
-    micros = _latency(result, GOAL, server, metric)
+def _fixed_rates(result: Result) -> dict[tuple[int, int], str]:
+    """The cells of LOADED that have a fixed rate, by pipeline depth and rate. The name has the rate, since a trial lowers the option."""
+    cells = (cell for cell in result.scenarios[LOADED]["cells"] if "rate" in cell["options"])
+    return {(cell["load"]["pipeline"], int(cell["name"].partition("/s")[0].replace(",", ""))): cell["name"] for cell in cells}
+
+
+def _curve(result: Result, server: str, metric: str = P99) -> dict[int, float]:
+    """Rate -> p99 in µs, by rising rate. The chart and every published rate under the bound come from this."""
+    cells = {rate: cell for (pipeline, rate), cell in sorted(_fixed_rates(result).items()) if pipeline == CURVE_PIPELINE}
+    return {rate: min(_latency(result, cell, server, metric), OVERLOADED_MICROS) for rate, cell in cells.items()}
+
+
+def crossing(curve: dict[int, float]) -> float:
+    """The rate at which the chart's line first reaches the bound: 0 if it begins above, and infinite if it stays below."""
+    if next(iter(curve.values())) >= BOUND_MICROS:
+        return 0
+    for (low, below), (high, above) in itertools.pairwise(curve.items()):
+        if above >= BOUND_MICROS:
+            # The chart's axis of latency is logarithmic.
+            return low + (high - low) * math.log(BOUND_MICROS / below) / math.log(above / below)
+    return math.inf
+
+
+def _under_bound(result: Result, server: str, metric: str = P99) -> str:
+    """Rounded down, so that it never names a rate at which the curve is above the bound."""
+    curve = _curve(result, server, metric)
+    rate = crossing(curve)
+    if rate == math.inf:
+        return f"over {max(curve):,}"
+    return f"{rate // 10_000 * 10_000:,.0f}" if rate else f"under {min(curve):,}"
+
+
+def _at_goal(result: Result, server: str, metric: str, pipeline: int = CURVE_PIPELINE) -> str:
+    cell = _fixed_rates(result).get((pipeline, GOAL_RATE), "")
+    if not cell or (pipeline != CURVE_PIPELINE and server != "coronet"):
+        return ""
+    micros = _latency(result, cell, server, metric)
     if micros == math.inf:
         return "overloaded"
-    shares = result.values(LOADED, GOAL, server, "leftOutShare").values()
     if metric == P99:
         return f"{micros:,.0f}"
+    shares = result.values(LOADED, cell, server, "leftOutShare").values()
     return f"{micros:,.0f} ({100 * statistics.median(shares):.0f} %)" if shares else "no probe"
 
 
-def _under_bound(result: Result, server: str, metric: str, limit: str) -> str:
-    rate = _median(result, (LOADED, BOUND, server), metric)
-    is_limited = statistics.median_high(each == "generator" for each in result.details(LOADED, BOUND, server, limit))
-    return f"{'≥ ' if is_limited else ''}{round(rate, -3):,.0f}" if rate else "none"
+def _goal_latencies(result: Result) -> dict[int, float]:
+    """Pipeline depth -> Coronet's p99 at the goal's rate, the deepest first."""
+    cells = sorted(_fixed_rates(result).items(), reverse=True)
+    return {pipeline: _latency(result, cell, "coronet", P99) for (pipeline, rate), cell in cells if rate == GOAL_RATE}
 
 
 def _verdict(result: Result) -> str:
-    if _latency(result, GOAL, "coronet", P99) < BOUND_MICROS:
-        outcome = "is reached with everything on and pipelines of 16, over all requests"
-    elif _latency(result, GOAL, "coronet", OUTSIDE_P99) < BOUND_MICROS:
-        outcome = "is reached with pipelines of 16 outside this machine's pauses, but not over all requests"
+    goal = f"Coronet's goal is that each core serves {GOAL_RATE:,} requests/s with a p99 under 1 ms."
+    if crossing(_curve(result, "coronet")) <= GOAL_RATE:
+        return f"{goal} With everything on, it misses that goal on this machine, even with pipelines of {CURVE_PIPELINE}."
+    latencies = _goal_latencies(result)
+    *_, depth = itertools.takewhile(lambda each: latencies[each] < BOUND_MICROS, latencies)
+    missed = max((each for each in latencies if each < depth), default=0)
+    if not missed:
+        rest = "the smallest depth measured"
+    elif latencies[missed] == math.inf:
+        rest = f"but falls behind with pipelines of {missed}"
     else:
-        outcome = "is not reached on this machine"
-    unpipelined = _median(result, _one_core(1024, 1), "operationsPerSecond")
-    rest = "; without pipelining, one core does not reach that rate" if unpipelined < 200_000 and "not reached" not in outcome else ""
-    return f"The design's goal of 200,000 requests/s per core with a p99 under 1 ms {outcome}{rest}."
+        rest = f"but with pipelines of {missed} the p99 is {latencies[missed] / 1000:.1f} ms"
+    is_short = _median(result, _one_core(1024, 1), "operationsPerSecond") < GOAL_RATE
+    unpipelined = " Without pipelining, one core does not reach that rate." * is_short
+    return f"{goal} With everything on, it meets that goal from a pipeline depth of {depth}, {rest}.{unpipelined}"
 
 
 def _rate(result: Result, place: Place) -> str:
@@ -109,30 +160,88 @@ def _machine(result: Result) -> str:
     return f"{host['cores']}{virtual} CPUs ({host['cpu']}), Linux {host['kernel'].partition('-')[0]}, over loopback"
 
 
-def headline(result: Result) -> str:
-    def stored(place: Place, metric: str, digits: int, base: int = 0) -> str:
-        return f"{base + _median(result, place, metric):,.{digits}f}" if _samples(result, place) else ""
+def _by_server(rows: Rows, titles: dict[str, str]) -> str:
+    """Leaves out the rows that the result has no samples for."""
+    filled = ([title, *map(figure, titles)] for title, figure in rows.items())
+    return _table(["", *titles.values()], [row for row in filled if any(row[1:])])
 
-    cells: dict[str, Callable[[str], str]] = {
-        "Everything on: requests/s with a p99 under 1 ms": lambda server: _under_bound(result, server, "underBoundPerSecond", "limit"),
-        "The same outside pauses": lambda server: _under_bound(result, server, "underBoundOutsidePerSecond", "outsideLimit"),
-        "Everything on: p99 at 200,000 requests/s, µs": lambda server: _goal(result, server, P99),
-        "The same outside pauses (share left out)": lambda server: _goal(result, server, OUTSIDE_P99),
-        "Peak requests/s, no pipelining": lambda server: _rate(result, _one_core(1024, 1, server)),
-        "The same with TLS, a user and cluster mode": lambda server: _rate(result, ("headline-production", "pipeline 1", server)),
-        "Peak requests/s, pipeline of 16": lambda server: _rate(result, _one_core(1024, 16, server)),
-        "The same with TLS, a user and cluster mode ": lambda server: _rate(result, ("headline-production", "pipeline 16", server)),
-        "Mixed pipelines on two cores: CPU per request, µs": lambda server: stored(
-            ("headline-mixed", "pipeline 60", server), targets.CPU, 1),
-        "Resident bytes per key with 1 KiB and a TTL": lambda server: stored(
-            ("headline-memory", "1024 B with a TTL", server), "residentBytesPerKey", 0, capacity.KEY_BYTES + 1024),
+
+def _cpu(result: Result, place: Place) -> str:
+    return f"{_median(result, place):.1f}" if _samples(result, place) else ""
+
+
+def _second_core(result: Result, server: str) -> str:
+    """The rate with two CPUs; for Coronet also its ratio to one core's within each repetition."""
+    one, two = (result.values(SECOND_CORE, cell, server, "operationsPerSecond") for cell in ("one core", "two cores"))
+    gains = stats.paired_ratios(two, one)
+    return _rate(result, (SECOND_CORE, "two cores", server)) + (f" ({stats.median(gains):.2f} × one core)" if gains else "")
+
+
+def _second_core_note(result: Result) -> str:
+    if not (peer := targets.best_peer(result, SECOND_CORE, "two cores")):
+        return ""
+    cost = _ratio(result, (SECOND_CORE, "two cores", "coronet"), (SECOND_CORE, "two cores", peer))
+    return (
+        "\nThe mixed pipelines hold 400 requests with values of 64 B, among them multi-key commands, transactions and scripts. "
+        f"Redis and Valkey run them on one thread; Coronet's two cores need {cost} times {peer.capitalize()}'s CPU time per request."
+    )
+
+
+def headline(result: Result) -> str:
+    rows: Rows = {
+        "Everything on, pipelines of 16: requests/s until the p99 reaches 1 ms": lambda server: _under_bound(result, server),
+        "No pipelining: peak requests/s": lambda server: _rate(result, _one_core(1024, 1, server)),
+        "TLS, no pipelining: µs of CPU per request at the peak": lambda server: _cpu(result, (SECURED, "pipeline 1", server)),
+        "TLS, no pipelining: µs of CPU per request at 30,000 requests/s": lambda server: _cpu(result, (SECURED, PARTIAL, server)),
+        "Two cores, mixed pipelines: peak requests/s": lambda server: _second_core(result, server),
+        "Resident bytes per key with 1 KiB and a TTL": lambda server: (
+            f"{capacity.KEY_BYTES + 1024 + _key_overhead(result, 1024, server):,.0f}"
+        ),
     }
-    titles = _titles(result)
-    rows = [[title.strip(), *map(cell, titles)] for title, cell in cells.items()]
-    method = f"Medians of one run of `perf/headline` on {_machine(result)}. Rates vary by about a fifth between repetitions."
-    method += " ≥ marks a rate that the load generator limited." * any("≥" in cell for row in rows for cell in row)
+    figures = _by_server(rows, _titles(result))
+    method = f"These are medians of one run of `perf/headline` on {_machine(result)}. Rates vary by about a fifth between repetitions."
+    method += " ≥ marks a rate that the load generator limited." * ("≥" in figures)
     picture = f"![p99 against the rate, with everything on]({CHART})"
-    return "\n\n".join([_verdict(result), picture, _table(["", *titles.values()], rows), method])
+    return "\n\n".join([_verdict(result), picture, figures, method + _second_core_note(result)])
+
+
+def peaks(result: Result) -> str:
+    rows: Rows = {}
+    for pipeline, title in PIPELINES.items():
+        for name, (scenario, cell) in {
+            "": _one_core(1024, pipeline)[:2], ", with TLS, a user and cluster mode": (SECURED, f"pipeline {pipeline}"),
+        }.items():  # fmt: skip
+            rows[f"Peak requests/s, 1 KiB, {title}{name}"] = functools.partial(_peak, result, scenario, cell)
+    return _by_server(rows, _titles(result))
+
+
+def _peak(result: Result, scenario: str, cell: str, server: str) -> str:
+    return _rate(result, (scenario, cell, server))
+
+
+def latency(result: Result) -> str:
+    rows: Rows = {
+        "Requests/s until the p99 reaches 1 ms": lambda server: _under_bound(result, server),
+        "Requests/s until the p99 outside pauses reaches 1 ms": lambda server: _under_bound(result, server, OUTSIDE_P99),
+        "p99 at 200,000 requests/s, µs": lambda server: _at_goal(result, server, P99),
+        "p99 outside pauses at 200,000 requests/s, µs (share left out)": lambda server: _at_goal(result, server, OUTSIDE_P99),
+    }
+    for pipeline in _goal_latencies(result):
+        if pipeline != CURVE_PIPELINE:
+            title = f"p99 at 200,000 requests/s with pipelines of {pipeline}, µs"
+            rows[title] = functools.partial(_at_goal, result, metric=P99, pipeline=pipeline)
+    return _by_server(rows, _titles(result, has_floor=True))
+
+
+def mixed(result: Result) -> str:
+    rows: Rows = {
+        "`GET`, `MGET` and `SET` of 1 KiB in pipelines of 60, two cores": lambda server: (
+            _cpu(result, ("headline-mixed", "pipeline 60", server))
+        ),
+        "Ten kinds of request in pipelines of 400, two cores": lambda server: _cpu(result, (SECOND_CORE, "two cores", server)),
+        "Ten kinds of request in pipelines of 400, one core": lambda server: _cpu(result, (SECOND_CORE, "one core", server)),
+    }
+    return _by_server(rows, _titles(result))
 
 
 def ratios(result: Result) -> str:
@@ -142,10 +251,10 @@ def ratios(result: Result) -> str:
         others = (_one_core(size, pipeline, name) for name in (targets.best_peer(result, *own[:2]), "floor"))
         two = (_ratio(result, _two_cores(size, pipeline, port), own) for port in ("main port", "core ports"))
         rows.append([title, *(_ratio(result, own, other) for other in others), *two])
-    for pipeline, title in PIPELINES.items():
-        cell = "headline-production", f"pipeline {pipeline}"
-        ratio = _ratio(result, (*cell, "coronet"), (*cell, targets.best_peer(result, *cell)))
-        rows.append([f"1 KiB, {title}, with TLS, a user and cluster mode", ratio, "", "", ""])
+    for name, title in {"pipeline 1": PIPELINES[1], PARTIAL: f"{PIPELINES[1]}, at 30,000 requests/s", "pipeline 16": PIPELINES[16]}.items():
+        if peer := targets.best_peer(result, SECURED, name):
+            ratio = _ratio(result, (SECURED, name, "coronet"), (SECURED, name, peer))
+            rows.append([f"1 KiB, {title}, with TLS, a user and cluster mode", ratio, "", "", ""])
     head = ["CPU time per request", "One core / best peer", "One core / floor", "Two cores / one, main port", "Two cores / one, core ports"]
     return f"{_table(head, rows)}\n\nFrom [perf/docs/results.md](../perf/docs/results.md), measured on {_machine(result)}."
 
@@ -172,7 +281,7 @@ def inputs(result: Result) -> str:
 
 
 def bound(result: Result) -> str:
-    rate = _under_bound(result, "coronet", "underBoundOutsidePerSecond", "outsideLimit")
+    rate = _under_bound(result, "coronet", OUTSIDE_P99)
     return (
         f"With eviction, an AOF, a replica, values of 1 KiB and pipelines of 16, `r` is {rate} outside the pauses of the machine "
         "that the inputs come from."
@@ -186,28 +295,23 @@ def example(result: Result) -> str:
 def chart(result: Result) -> str:
     from . import style
 
-    figure, axes = style.figure(columns=2, height=4.2, share_y=True)
-    rates = {cell["name"]: cell["options"]["rate"] for cell in result.scenarios[LOADED]["cells"] if "rate" in cell["options"]}
-    top = 20 * BOUND_MICROS
-    for axis, (metric, title) in zip(axes, {P99: "All requests", OUTSIDE_P99: "Outside the machine's pauses"}.items(), strict=True):
-        for server, name in _titles(result).items():
-            # An overloaded server leaves the chart at the top.
-            micros = [min(_latency(result, cell, server, metric), 100 * top) for cell in rates]
-            axis.plot([rate / 1000 for rate in rates.values()], micros, marker="o", markersize=4, color=style.colour(server), label=name)
-        axis.axhline(BOUND_MICROS, color=style.colour("ink"), linestyle="--", linewidth=1)
-        axis.set(yscale="log", ylim=(50, top), xlim=(0, None), xlabel="Thousand requests a second")
-        axis.set_yticks([100, 300, BOUND_MICROS, 3000, 10_000], ["0.1 ms", "0.3 ms", "1 ms", "3 ms", "10 ms"])
-        axis.minorticks_off()
-        axis.set_title(title, loc="left", fontsize=11)
-    axes[0].legend(loc="lower right", frameon=False, ncols=2, fontsize=9)
+    figure, [axis] = style.figure(height=4.0)
+    for server, name in _titles(result).items():
+        curve = _curve(result, server)
+        axis.plot([rate / 1000 for rate in curve], list(curve.values()), marker="o", markersize=4, color=style.colour(server), label=name)
+    axis.axhline(BOUND_MICROS, color=style.colour("ink"), linestyle="--", linewidth=1)
+    axis.set(yscale="log", ylim=(50, 20 * BOUND_MICROS), xlim=(0, None), xlabel="Thousand requests a second")
+    axis.set_yticks([100, 300, BOUND_MICROS, 3000, 10_000], ["0.1 ms", "0.3 ms", "1 ms", "3 ms", "10 ms"])
+    axis.minorticks_off()
+    axis.legend(loc="lower right", frameon=False, ncols=3, fontsize=9)
     subtitle = "One core with eviction, an AOF, a replica and the cluster bus; 95 % GET of 1 KiB, pipelines of 16. Lower is better."
-    return str(style.svg(style.finish(figure, "p99 against the rate", subtitle), "headline"))
+    return str(style.svg(style.finish(figure, "p99 of all requests against the rate", subtitle), "headline"))
 
 
 #: Page -> the name of each marked part, and what writes it.
 PAGES = {
     "README.md": {"headline": headline},
-    "docs/performance.md": {"ratios": ratios},
+    "docs/performance.md": {"peaks": peaks, "ratios": ratios, "latency": latency, "mixed": mixed},
     "docs/capacity.md": {"inputs": inputs, "bound": bound, "example": example},
     "perf/docs/results.md": {"figures": lambda result: table.whole(result, has_targets=False)},
 }

@@ -188,6 +188,8 @@ def _rows_by_server(result: Result, name: str) -> tuple:
     rows = []
     for cell in scenario["cells"]:
         for server in result.servers(name):
+            if lineup.role(server) not in cell["options"].get("servers", [lineup.role(server)]):
+                continue
             rows.append([cell["name"], server] + [_median(result, name, cell["name"], server, metric, form) for _, metric, form in columns])
             rows[-1] += [_ratio(result, name, cell["name"], server, cell["against"], server, metric) for _, metric in compared]
     return ["", "server"] + [heading for heading, _, _ in columns] + [f"{heading} / cell beside" for heading, _ in compared], rows

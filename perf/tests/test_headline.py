@@ -1,5 +1,7 @@
 """`perf/headline`: the pages show what was measured, and the capacity example follows its formula."""
 
+import copy
+import math
 import subprocess
 import sys
 
@@ -21,6 +23,51 @@ def test_every_page_has_its_marks():
         published.with_part("no marks", "headline", "")
 
 
+def rows(part):
+    return [line for line in part.splitlines() if line.startswith("|")][2:]
+
+
+@pytest.fixture
+def stored():
+    return results.read(servers.ROOT / published.SAMPLES)
+
+
+def test_the_readme_shows_the_stored_samples(stored):
+    part = published.headline(stored)
+    assert part in (servers.ROOT / "README.md").read_text()
+    assert len(rows(part)) <= 6 and part.count("![") == 1 and "pauses" not in part and "Floor" not in part
+
+
+def test_a_row_without_samples_is_left_out(stored):
+    others = (each for each in stored.measurements if each.scenario != published.SECOND_CORE)
+    stored.measurements = [each for each in others if each.cell != published.PARTIAL]
+    part = published.headline(stored)
+    assert len(rows(part)) == 4 and "mixed" not in part
+
+
+@pytest.mark.parametrize(("micros", "rate"), [((100, 500, 2000), 250), ((500, 2000, 500), 150), ((1000, 1, 1), 0), ((1, 2, 3), math.inf)])
+def test_the_rate_under_the_bound_is_where_the_curve_first_crosses_it(micros, rate):
+    assert published.crossing(dict(zip((100, 200, 300), micros, strict=True))) == pytest.approx(rate)
+
+
+@pytest.mark.parametrize(("micros", "words"), [
+    ({16: 300}, "depth of 16, the smallest depth measured"),
+    ({16: 300, 8: 500, 4: 900}, "depth of 4, the smallest depth measured"),
+    ({16: 300, 8: 500, 4: 1400}, "depth of 8, but with pipelines of 4 the p99 is 1.4 ms"),
+    ({16: 300, 8: 50_000, 4: 900}, "depth of 16, but falls behind with pipelines of 8"),
+    ({16: 1100, 8: 500}, "misses that goal"),
+])  # fmt: skip
+def test_the_goal_names_the_depth_from_which_it_holds(stored, micros, words):
+    scenario = stored.scenarios[published.LOADED]
+    first = copy.deepcopy(scenario["cells"][0])
+    scenario["cells"] = [first] + [first | {"name": f"200,000/s, pipeline {depth}", "load": {"pipeline": depth}} for depth in micros]
+    stored.measurements = [each for each in stored.measurements if each.scenario != published.LOADED]
+    for cell, p99 in zip(scenario["cells"], [100, *micros.values()], strict=True):
+        metrics = {published.P99: p99, "latencyMicrosP50": p99 / 2, "unsentShare": 0}
+        stored.measurements.append(results.Measurement(published.LOADED, cell["name"], "coronet", 0, metrics))
+    assert words in published.headline(stored)
+
+
 def test_the_capacity_formula():
     rows = capacity.example([capacity.Inputs(64, 1, 5.5, 10, 40), capacity.Inputs(1024, 16, 0.55, 1, 260)])
     assert [row[1] for row in rows] == ["1,000", "219", "2,000", "64 (cores)", "64 (cores)", "64 (cores)"]
@@ -37,14 +84,16 @@ def test_the_pages_and_the_chart_show_the_samples(tmp_path):
     result = results.read(tmp_path / published.SAMPLES)
     assert {"coronet", "redis", "valkey"} <= set(result.programs)
     readme = (tmp_path / "README.md").read_text()
+    pages = readme + (tmp_path / "docs/performance.md").read_text()
     loads = [("headline-cpu", "1024 B, pipeline 1"), ("headline-cpu", "1024 B, pipeline 16"), ("headline-production", "pipeline 1")]
-    for server in result.programs:
-        for scenario, cell in loads:
-            rates = result.values(scenario, cell, server, "operationsPerSecond").values()
-            assert len(rates) == (server != "floor" or scenario == "headline-cpu")
-            assert all(f" {round(rate, -3):,.0f} |" in readme for rate in rates)
-        [rate] = result.values(published.LOADED, published.BOUND, server, "underBoundPerSecond").values()
-        assert (f" {round(rate, -3):,.0f} |" if rate else " none |") in readme
+    for server in ("coronet", "redis", "valkey"):
+        for scenario, cell in [*loads, (published.SECOND_CORE, "two cores")]:
+            [rate] = result.values(scenario, cell, server, "operationsPerSecond").values()
+            assert f" {round(rate, -3):,.0f} " in pages
+        [micros] = result.values(published.SECURED, published.PARTIAL, server, "cpuMicrosPerOperation").values()
+        assert f" {micros:.1f} |" in readme
+    assert len(rows(published.headline(result))) == 6 and "× one core" in readme
+    assert "with pipelines of 4, µs" in pages
     assert "1 ms" in (tmp_path / published.CHART).read_text()
     # A figure has one method.
     for line in (tmp_path / "docs/performance.md").read_text().splitlines():

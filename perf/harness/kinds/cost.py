@@ -2,7 +2,7 @@
 turn within each. A cell that is `apart` fills and measures one server after the other: filling gigabytes beside a server slows it
 for seconds on a virtual machine. With `rounds`, each start gives so many samples. With `tries`, a measurement that the hypervisor
 disturbed is repeated: a CPU that stops while it holds a lock makes the others spin, and all figures rise by a third. With `replica`,
-each server has a replica on the load's CPU."""
+each server has a replica on the load's CPU. With `rate`, the loop is open and offers so many requests a second."""
 
 import contextlib
 from dataclasses import replace
@@ -61,7 +61,7 @@ def _least_disturbed(server, cell, run) -> dict:
 
 def _once(server, cell, run) -> dict:
     hops = server.hops() if cell.setup.cores > 1 else 0
-    metrics, report = run.generator.measure(server, cell.load, cell.load.seconds)
+    metrics, report = run.generator.measure(server, cell.load, cell.load.seconds, cell.options.get("rate", 0))
     if cell.setup.cores > 1:
         metrics["hopsPerOperation"] = (server.hops() - hops) / report["operations"] / cell.load.per
     return metrics

@@ -1,7 +1,8 @@
 """Loaded: one core with eviction, `everysec`, a replica and the cluster bus all on. The servers run side by side and take turns.
 
 A cell with the option `rate` gives the latency at that rate, in `rounds` samples. A server that is overloaded is left out of the
-cells with higher rates. A cell with `under-micros` gives the highest rate whose p99 is under that time.
+cells with higher rates and the same pipeline depth. A cell with `under-micros` gives the highest rate whose p99 is under that time.
+A cell with `servers` measures only those.
 """
 
 import contextlib
@@ -9,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .. import tail
+from .. import lineup, tail
 from ..results import Measurement
 from ..scenario import Cell, Load, Scenario
 from ..servers import Contender
@@ -23,18 +24,19 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
         running = {
             server.name: stack.enter_context(server if server.name == "floor" else tail.loaded(server.binary, plan)) for server in servers
         }
-        overloaded_at: dict[str, float] = {}
+        overloaded_at: dict[tuple[str, int], float] = {}
         for cell in cells:
             load, rounds, rate = replace(tail.LOAD, pipeline=cell.load.pipeline), cell.options.get("rounds", 1), cell.options.get("rate", 0)
+            roles = cell.options.get("servers", scenario.servers)
             for turn in range(rounds):
                 for name, server in running.items():
-                    if rate > overloaded_at.get(name, rate):
+                    if lineup.role(name) not in roles or rate > overloaded_at.get((name, load.pipeline), rate):
                         continue
                     detail: dict[str, Any] = {}
                     if rate:
                         metrics, _ = run.generator.measure(server, load, cell.load.seconds, rate)
                         if tail.is_overloaded(metrics):
-                            overloaded_at[name] = rate
+                            overloaded_at[name, load.pipeline] = rate
                     else:
                         metrics, detail = _search(server, load, cell, run)
                     tail.settle(server)

@@ -28,11 +28,13 @@ starts_own = True
 
 def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contender], run: Any) -> Iterator[Measurement]:
     flags = ("--tls", "--cacert", str(identity().ca), "--user", USER, "--password", PASSWORD)
+    # At a fixed rate, the probe for pauses would preempt the server and add to its CPU time.
+    unprobed = replace(run, generator=replace(run.generator, flags=(*flags, "--probe-cpus", "none")))
     secured = replace(run, generator=replace(run.generator, flags=flags))
     with contextlib.ExitStack() as stack:
         targets = [stack.enter_context(_serving(server)) for server in servers]
         for cell in cells:
-            yield from cost.measure_group(scenario, cell, targets, secured)
+            yield from cost.measure_group(scenario, cell, targets, unprobed if "rate" in cell.options else secured)
 
 
 @contextlib.contextmanager
