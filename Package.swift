@@ -225,6 +225,12 @@ let package = Package(
         module(
             "Tools/FollowPostgres", ["ClusterAdmin", "Monitoring", "Reactor", "Service", "Wire", logging],
             for: .size),
+        module(
+            "Tools/Import",
+            [
+                "Admin", "Backup", "ClusterAdmin", "Commands", "Configuration", "Durability", "Memcached", "Reactor",
+                "ReplicationProtocol", "Service", "TLS", "Wire",
+            ], for: .size),
         module("Tools/Doctor", ["Configuration", "Service", "Reactor"], for: .nothing),
         module(
             "Tools/Proxy",
@@ -264,7 +270,7 @@ let package = Package(
             dependencies: [
                 "NodeProgram", "Doctor", "Bench", "ClusterAdmin", "Configuration", "Persistence",
                 "Service",
-                "Etcd", "FollowPostgres", "Proxy", "Monitoring", "TLS", "Wire",
+                "Etcd", "FollowPostgres", "Import", "Proxy", "Monitoring", "TLS", "Wire",
                 serverOnly("ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Logging", package: "swift-log"),
             ],

@@ -25,6 +25,28 @@ import Testing
         return Double((loads.max() ?? 0) * loads.count) / 16384
     }
 
+    @Test(arguments: [1, 16, 32])
+    func aMapOfRangesStaysOneWhileNodesJoin(cores: Int) {
+        var slots = SlotPlacement(nodes(3, cores: cores), layout: .ranges).slots
+        #expect(slots.joined().count == 3)
+        for count in 4...32 {
+            let primaries = nodes(count, cores: cores)
+            let next = SlotPlacement(primaries, current: slots, layout: .ranges).slots
+            #expect(zip(owners(slots), owners(next)).allSatisfy { $0 == $1 || $1 == count - 1 })
+            #expect(
+                SlotPlacement.layout(of: next, among: primaries) == .ranges,
+                "\(next.joined().count) ranges on \(count) nodes")
+            #expect(next.joined().count <= count * count / 2)
+            slots = next
+        }
+    }
+
+    @Test(arguments: [2, 3, 32], [1, 16])
+    func theRingIsRecognised(count: Int, cores: Int) {
+        let primaries = nodes(count, cores: cores)
+        #expect(SlotPlacement.layout(of: SlotPlacement(primaries).slots, among: primaries) == .ring)
+    }
+
     @Test(arguments: [2, 4, 16]) func aJoiningNodeTakesItsShareAndNothingElseMoves(count: Int) {
         let before = SlotPlacement(nodes(count)).slots
         let after = SlotPlacement(nodes(count + 1), current: before).slots

@@ -73,6 +73,11 @@ enum Rules {
         "FollowPostgres": [
             "ClusterAdmin", "Glibc", "Logging", "Monitoring", "Reactor", "Service", "Synchronization", "Wire",
         ],
+        "Import": [
+            "Admin", "Backup", "ClusterAdmin", "Commands", "Configuration", "Durability", "Glibc",
+            "Memcached", "Reactor",
+            "ReplicationProtocol", "Service", "Synchronization", "TLS", "Wire",
+        ],
         "Monitoring": ["CMicroHTTP", "Configuration", "Glibc", "Reactor", "Service", "Wire"],
         "Proxy": [
             "CShims", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Glibc", "Hooks", "Keyspace",
@@ -83,7 +88,8 @@ enum Rules {
         ],
         "coronet": [
             "ArgumentParser", "Bench", "ClusterAdmin", "Configuration", "Doctor", "Etcd", "Glibc", "Logging",
-            "FollowPostgres", "NodeProgram", "Persistence", "Proxy", "Service", "TLS", "Wire",
+            "FollowPostgres", "Import", "NodeProgram", "Persistence", "Proxy", "Service", "Synchronization",
+            "TLS", "Wire",
         ],
         "CoronetCache": [
             "CoreMetrics", "CoronetClient", "Foundation", "Logging", "NIOCore", "ServiceLifecycle",

@@ -4,7 +4,7 @@ import Keyspace
 import Reactor
 import Wire
 
-/// Turns the files of a backup into the commands that recreate their keys on the primaries of a cluster.
+/// Turns snapshots, and replies to DUMP, into the commands that recreate their keys on the primaries of a cluster.
 ///
 /// A node's own loader stores a few thousand keys in a private shard. They leave it as they would in a slot migration, so whatever
 /// a key carries beside its value arrives too. A large list, set, sorted set or hash passes through the shard in slices.
@@ -36,33 +36,44 @@ package final class KeyExport {
     /// A step of the loader reads at most 256 keys, 8 KiB of elements or 128 KiB of strings.
     private static let stepsPerRound = 32
     private static let pieceBytesMax = 1 << 20
-    private static var database: DatabaseIndex { DatabaseIndex(rawValue: 0) }
+    private static let databaseCountMax = 1024
 
     package private(set) var keyCount = 0
     package private(set) var expiredCount = 0
+    /// Keys of the databases that were not asked for.
+    package private(set) var otherDatabaseCount = 0
     /// About the memory that each primary needs.
     package private(set) var bytesByTarget: [Int]
 
     private let targets: Targets
+    private let database: DatabaseIndex
     private let send: Send?
     private let outgoing: [Outgoing]
     private var shard: Shard
     private var now = UnixMillis(rawValue: 0)
-    private var isWanted: [Bool] = []
+    /// Of the payloads that wait in the shard.
+    private var addedBytes = 0
+    private var isWanted = [Bool](repeating: true, count: Slot.count)
     /// The large keys that are not committed yet, at most two. Without `send`, the senders stay unused.
     private var senders: [[UInt8]: (sender: KeySender, target: Int)] = [:]
 
-    /// - Parameter send: nil only checks and counts.
-    package init(to targets: Targets, send: Send?) throws {
+    package static var nowMillis: Int64 { SystemClock.wallNanos / 1_000_000 }
+
+    /// - Parameters:
+    ///   - database: the one to export, among others. With nil, a snapshot may have only database 0.
+    ///   - send: nil only checks and counts.
+    package init(to targets: Targets, database: Int? = nil, send: Send?) throws {
         var configuration = ShardConfiguration(
             hashSeed: (.random(in: 0 ... .max), .random(in: 0 ... .max)),
             startMicros: UInt64(SystemClock.wallNanos / 1000))
-        (configuration.databaseCount, configuration.hugePages) = (1, false)
+        (configuration.databaseCount, configuration.hugePages) = (
+            database == nil ? 1 : Self.databaseCountMax, false
+        )
         guard let shard = Shard(configuration) else {
             throw BackupError("cannot reserve 32 GiB of address space; raise ulimit -v")
         }
         let count = (targets.owners.max() ?? 0) + 1
-        (self.targets, self.send) = (targets, send)
+        (self.targets, self.send, self.database) = (targets, send, DatabaseIndex(number: database ?? 0))
         self.shard = shard
         outgoing = (0..<count).map { _ in Outgoing() }
         bytesByTarget = Array(repeating: 0, count: count)
@@ -78,25 +89,93 @@ package final class KeyExport {
         guard size == file.bytes else {
             throw BackupError("\(path) is damaged: it has \(size) bytes, and the manifest says \(file.bytes)")
         }
-        isWanted = Array(repeating: false, count: Slot.count)
-        for slot in file.slots.joined() { isWanted[slot] = true }
         let sum = SHA256Sum()
-        let libraries: [[UInt8]]
-        do { libraries = try load(path, size: size, sum, progress) } catch let failure as RDBReader.Failure {
-            throw BackupError(
-                "\(path) cannot be loaded: at offset \(failure.offset) \(failure.error.sentence)")
-        }
+        let libraries = try load(file.slots, of: path, size: size, progress) { range in
+            let bytes = try onDisk("read \(path)") {
+                try $0.read(path, from: range.lowerBound, count: range.count)
+            }
+            sum.add(bytes)
+            return bytes
+        }.libraries
         guard sum.finish() == file.sha256 else {
             throw BackupError("\(path) is damaged: its SHA-256 is not the one in the manifest")
         }
         return libraries
     }
 
-    private func load(_ path: String, size: Int, _ sum: SHA256Sum, _ progress: (Int) -> Void) throws
-        -> [[UInt8]]
+    /// Exports a snapshot of unknown size. Returns the database that the replication stream behind it has selected.
+    /// - Parameter read: returns the next bytes, up to a MiB, and none at the end.
+    package func run(slots: [ClosedRange<Int>], of server: String, read: () throws -> [UInt8]) throws -> Int {
+        let facts = try load(slots, of: "the snapshot of \(server)", size: nil, { _ in }) { _ in try read() }
+            .facts
+        return Int(facts["repl-stream-db"] ?? "") ?? 0
+    }
+
+    /// Exports a reply to DUMP, at the latest with the next `flush`.
+    /// - Parameter expiry: in milliseconds since 1970.
+    package func add(_ key: [UInt8], payload: [UInt8], expiry: Int64?) throws {
+        try restore(key, payload, expiry: expiry)
+        addedBytes += payload.count
+        if addedBytes >= Self.pieceBytesMax { try flush() }
+    }
+
+    package func flush() throws {
+        addedBytes = 0
+        try exportShard(openKey: nil)
+    }
+
+    /// Shows the value in a reply to DUMP to `body`, unless all of it has expired.
+    package func inspect(_ payload: [UInt8], _ body: (borrowing Shard, EntryID) -> Void) throws {
+        let key = Array("key".utf8)
+        try restore(key, payload, expiry: nil)
+        let hash = shard.hash(key.span.raw)
+        if let entry = shard.find(key.span.raw, hash, in: database, at: now, .peek) { body(shard, entry) }
+        if let left = shard.locate(key.span.raw, hash, in: database) { shard.drop(left) }
+        while shard.freeRemovedCollections() {}
+    }
+
+    private func restore(_ key: [UInt8], _ payload: [UInt8], expiry: Int64?) throws {
+        now = UnixMillis(rawValue: Self.nowMillis)
+        var (bytes, ranges) = ([UInt8](), [ArgumentRange]())
+        var reply = ReplyWriter()
+        for word in [
+            Array("RESTORE".utf8), key, Array("\(max(0, expiry ?? 0))".utf8), payload, Array("REPLACE".utf8),
+            Array("ABSTTL".utf8),
+        ] {
+            guard bytes.count + word.count <= UInt32.max else { throw BackupError("it is larger than 4 GiB") }
+            ranges.append(ArgumentRange(offset: UInt32(bytes.count), length: UInt32(word.count)))
+            bytes += word
+        }
+        let (request, places) = (bytes, ranges)
+        let call = Call(
+            .restore, Arguments(bytes: request.span.raw, ranges: places.span), hash: shard.hash(key.span.raw),
+            database: database, now: now)
+        Executor.execute(call, on: &shard, reply: &reply)
+        guard reply.buffer.bytes.byte(at: 0) == UInt8(ascii: "-") else { return }
+        throw BackupError(
+            "its type or format is not supported (\(reply.buffer.bytes.extracting(1..<reply.buffer.count - 2).text))"
+        )
+    }
+
+    private typealias Contents = (libraries: [[UInt8]], facts: [String: String])
+
+    private func load(
+        _ slots: [ClosedRange<Int>], of name: String, size: Int?, _ progress: (Int) -> Void,
+        read: (Range<Int>) throws -> [UInt8]
+    ) throws -> Contents {
+        isWanted = Array(repeating: false, count: Slot.count)
+        for slot in slots.joined() { isWanted[slot] = true }
+        do { return try load(size: size, progress, read) } catch let failure as RDBReader.Failure {
+            throw BackupError(
+                "\(name) cannot be loaded: at offset \(failure.offset) \(failure.error.sentence)")
+        }
+    }
+
+    private func load(size: Int?, _ progress: (Int) -> Void, _ read: (Range<Int>) throws -> [UInt8]) throws
+        -> Contents
     {
-        var loader = RDBLoader(fileSize: size, coreCount: 1, databaseCount: 1)
-        var store = RDBEntryStore(fileSize: size, coreCount: 1)
+        var loader = RDBLoader(fileSize: size ?? 1 << 50, coreCount: 1, databaseCount: shard.databaseCount)
+        var store = RDBEntryStore(fileSize: size ?? 1 << 50, coreCount: 1)
         store.presizedKeysMax = 0
         var isDone = false
         while !isDone {
@@ -106,27 +185,44 @@ package final class KeyExport {
                 switch try loader.step(256, with: &store, into: &shard, at: now) {
                 case .busy: break
                 case .needsBytes:
-                    let range = loader.wanted
-                    let bytes = try onDisk("read \(path)") {
-                        try $0.read(path, from: range.lowerBound, count: range.count)
-                    }
-                    sum.add(bytes)
+                    let bytes = try read(loader.wanted)
                     if bytes.isEmpty { loader.endInput() } else { loader.take(bytes.span.raw) }
                 case .done(let checksum, let end):
-                    try loader.checkEnd(checksum: checksum, end: end, size: size)
+                    try loader.checkEnd(checksum: checksum, end: end, size: size ?? end)
                     isDone = true
                 }
             }
-            if targets.takePieces {
+            // Slices are stored in database 0.
+            if targets.takePieces, shard.databaseCount == 1 {
                 do { try store.storeSlice(into: &shard, at: now) } catch {
                     throw RDBReader.Failure(error, at: loader.offset)
                 }
             }
             try exportShard(openKey: store.openKey)
+            dropOtherDatabases()
             progress(loader.offset)
         }
         expiredCount += store.keysExpired
-        return loader.libraries
+        return (loader.libraries, loader.facts)
+    }
+
+    private func dropOtherDatabases() {
+        for other in (0..<shard.databaseCount).map({ DatabaseIndex(number: $0) })
+        where other != database && shard.count(in: other) > 0 {
+            var (entries, cursor) = ([EntryID](), UInt64(0))
+            repeat { cursor = shard.scan(in: other, from: cursor, into: &entries) } while cursor != 0
+            var keys: [[UInt8]] = []
+            for entry in entries {
+                var name = ByteBuffer()
+                name.append(shard.key(of: entry))
+                keys.append(name.bytes.copied())
+            }
+            for key in keys {
+                let hash = shard.hash(key.span.raw)
+                if let entry = shard.locate(key.span.raw, hash, in: other) { shard.drop(entry) }
+            }
+            otherDatabaseCount += entries.count
+        }
     }
 
     /// Sends all keys of the shard, and removes them.
@@ -134,7 +230,7 @@ package final class KeyExport {
     private func exportShard(openKey: [UInt8]?) throws {
         var entries: [EntryID] = []
         var cursor: UInt64 = 0
-        repeat { cursor = shard.scan(in: Self.database, from: cursor, into: &entries) } while cursor != 0
+        repeat { cursor = shard.scan(in: database, from: cursor, into: &entries) } while cursor != 0
         var name = ByteBuffer()
         for entry in entries {
             name.removeAll()
@@ -144,11 +240,11 @@ package final class KeyExport {
             if isWanted[slot], !Shard.isPartial(name.bytes) {
                 if shard.kind(of: entry) == .hash {
                     // Removes its expired fields, and the key with the last one.
-                    _ = shard.collection(.hash, name.bytes, hash, in: Self.database, at: now, .alter)
+                    _ = shard.collection(.hash, name.bytes, hash, in: database, at: now, .alter)
                 }
                 try export(name.bytes, hash, to: targets.owners[slot], openKey: openKey)
             }
-            if let left = shard.locate(name.bytes, hash, in: Self.database) { shard.drop(left) }
+            if let left = shard.locate(name.bytes, hash, in: database) { shard.drop(left) }
         }
         for (key, (sender, target)) in senders where key != openKey {
             senders[key] = nil
@@ -159,7 +255,7 @@ package final class KeyExport {
     }
 
     private func export(_ key: RawSpan, _ hash: KeyHash, to target: Int, openKey: [UInt8]?) throws {
-        guard let entry = shard.find(key, hash, in: Self.database, at: now, .peek) else {
+        guard let entry = shard.find(key, hash, in: database, at: now, .peek) else {
             if senders[key.copied()] == nil, openKey != key.copied() { expiredCount += 1 }
             return
         }
@@ -170,9 +266,9 @@ package final class KeyExport {
         guard begun != nil || isOpen || targets.takePieces && KeyReader.isLarge(entry, in: shard) else {
             guard send != nil else { return }
             outgoing[target].batch.repeatsFieldTTLs = !targets.readFieldTTLs
-            return outgoing[target].batch.restate(key, hash, in: Self.database, at: now, on: &shard)
+            return outgoing[target].batch.restate(key, hash, in: database, at: now, on: &shard)
         }
-        let sender = begun ?? KeySender(key: key.copied(), in: Self.database, window: 1, asksFirst: false)
+        let sender = begun ?? KeySender(key: key.copied(), in: database, window: 1, asksFirst: false)
         senders[key.copied()] = (sender, target)
         guard send != nil else { return }
         sender.readAgain()

@@ -10,7 +10,7 @@ package struct AdminError: Error, Equatable, CustomStringConvertible {
 }
 
 /// "1 replica", "2 replicas".
-func counted(_ count: Int, _ singular: String, _ plural: String? = nil) -> String {
+package func counted(_ count: Int, _ singular: String, _ plural: String? = nil) -> String {
     "\(count) \(count == 1 ? singular : plural ?? singular + "s")"
 }
 

@@ -7,13 +7,14 @@ import Wire
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "cluster",
-        abstract: "Create, inspect, configure, resize, restart, back up or try out a cluster.",
+        abstract: "Create, inspect, configure, resize, restart, back up, fill or try out a cluster.",
         subcommands: [
             ClusterCreateCommand.self, ClusterStatusCommand.self, ClusterCheckCommand.self,
             ClusterConfigCommand.self,
             ClusterAddCommand.self, ClusterRemoveCommand.self, ClusterRebalanceCommand.self,
             ClusterReplaceCommand.self, ClusterRestartCommand.self, ClusterBackupCommand.self,
-            ClusterRestoreCommand.self, ClusterLocalCommand.self, ClusterPublishCommand.self,
+            ClusterRestoreCommand.self, ClusterImportCommand.self, ClusterLocalCommand.self,
+            ClusterPublishCommand.self,
         ])
 
     /// Runs a subcommand. An error is printed, and the exit status is 1.
@@ -32,7 +33,7 @@ struct ClusterLogin: ParsableArguments {
     var password: String?
     @OptionGroup(title: "TLS") var tls: TLSFlags
 
-    private var effectivePassword: String? { password ?? ServiceManager.environment("REDISCLI_AUTH") }
+    var effectivePassword: String? { password ?? ServiceManager.environment("REDISCLI_AUTH") }
     var client: AdminClient { AdminClient(user: user, password: effectivePassword, tls: tls.source) }
 
     func validate() throws {

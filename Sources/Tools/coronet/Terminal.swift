@@ -29,8 +29,8 @@ enum Terminal {
 
     /// Redraws one line on a terminal, and prints a line every two seconds elsewhere. After a line that is marked as the last, a new
     /// one begins.
-    static func progressPrinter() -> (String, Bool) -> Void {
-        let isTerminal = isatty(1) == 1
+    static func progressPrinter(redraws: Bool = true) -> (String, Bool) -> Void {
+        let isTerminal = redraws && isatty(1) == 1
         var next: ContinuousClock.Instant?
         var shown = ""
         return { line, isLast in

@@ -38,7 +38,9 @@ def test_a_map_of_few_ranges_stays_small_as_nodes_join_and_leave(cluster, origin
 
     shares = [node.myself().slots for node in cluster.nodes]
     admin("rebalance", new, "--yes")
-    assert [node.myself().slots for node in cluster.nodes] == shares
+    # Another tool's ranges may end inside a stripe.
+    moved = sum(len(node.myself().slots - share) for node, share in zip(cluster.nodes, shares, strict=True))
+    assert moved <= (2 * 15 if origin == "other tool" else 0)
 
     admin("remove", old[0], "--yes")
     staying = cluster.nodes[1:]

@@ -1,5 +1,6 @@
 """Listing the keys with the Memcached protocol: `lru_crawler metadump`, `stats cachedump` and PHP's getAllKeys."""
 
+import contextlib
 import json
 import re
 import subprocess
@@ -9,6 +10,7 @@ import pytest
 
 from support.memcached import say, with_port
 from support.programs import require
+from support.proxy import Proxy
 from support.resp import Connection
 
 # More than one step of a scan on each core.
@@ -17,15 +19,22 @@ EXPIRY = 2_100_000_000
 METADUMP = re.compile(r"key=(\S+) exp=(-1|\d+) la=\d+ cas=(\d+) fetch=(?:yes|no) cls=1 size=\d+")
 
 
-@pytest.fixture(params=[1, 4], ids=["1core", "4cores"])
-def filled(request, start):
-    node = with_port(start, {"cpu-pinning": "no"}, cores=request.param)
-    assert say(node, *(line for key in KEYS for line in (f"set {key} 0 0 5 noreply", "hello"))) == []
-    return node
+@pytest.fixture(params=[1, 4, "proxy"], ids=["1core", "4cores", "proxy"])
+def filled(request, start, cluster):
+    with contextlib.ExitStack() as stack:
+        if request.param == "proxy":
+            cluster.start(2)
+            server = stack.enter_context(Proxy("--cluster", cluster.form(primaries=2).nodes[0]))
+            server.memcached = server.memcached_address
+        else:
+            server = with_port(start, {"cpu-pinning": "no"}, cores=request.param)
+        assert say(server, *(line for key in KEYS for line in (f"set {key} 0 0 5 noreply", "hello"))) == []
+        yield server
 
 
 def test_metadump_lists_every_key_once(filled):
     assert say(filled, f"touch page:0 {EXPIRY}") == ["TOUCHED"]
+    value = say(filled, "gets page:0")[0]
     with Connection(filled.memcached) as client:
         client.send(b"lru_crawler metadump all\r\n")
         # memcached ends the lines before END with a bare line feed.
@@ -35,7 +44,7 @@ def test_metadump_lists_every_key_once(filled):
     assert any(key.startswith("50%25") for key, _, _ in rows)
     [(key, expiry, token)] = [row for row in rows if row[1] != "-1"]
     assert unquote(key) == "page:0" and abs(int(expiry) - EXPIRY) <= 1
-    assert say(filled, "gets page:0")[0] == f"VALUE page:0 0 5 {token}"
+    assert value == f"VALUE page:0 0 5 {token}"
 
 
 def test_cachedump_lists_the_keys_of_the_one_class(filled):

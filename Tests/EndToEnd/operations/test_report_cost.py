@@ -5,6 +5,8 @@ import statistics
 
 import pytest
 
+from support.cluster import Cluster
+from support.resp import Connection
 from support.server import raise_file_limit
 
 CORES = 8
@@ -16,6 +18,13 @@ def node8(shared):
     server = shared.get(cores=CORES, directives=(("cpu-pinning", "no"), ("core-realtime", "no")))
     yield server
     server.check_alive()
+
+
+@pytest.fixture(scope="module")
+def two_core_member():
+    with Cluster() as cluster:
+        cluster.start(1, {"core-ports": "yes"}, cores=2)
+        yield cluster.form(primaries=1).nodes[0]
 
 
 def core_messages(node):
@@ -36,6 +45,31 @@ def test_pipelined_reports_share_their_round_trips_between_cores(node8, command)
         assert all(reply.startswith(b"$") for reply in client.pipeline([command.split()] * CALLS))
     # A round trip for each would take two messages for every other core.
     assert core_messages(node8) - before < CALLS * CORES / 4
+
+
+@pytest.mark.parametrize("command", [
+    "INFO", "INFO everything", "MEMORY STATS", "SLOWLOG LEN", "LATENCY LATEST", "CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES",
+    "CLUSTER INFO", "CLUSTER MYID", "CLUSTER COUNTKEYSINSLOT 20", "CONFIG GET maxmemory", "DBSIZE", "ROLE",
+    "CLIENT SETINFO lib-name shop", "CLIENT SETNAME shop", "CLIENT ID", "CLIENT INFO", "HELLO 2", "SELECT 0", "READONLY", "ACL WHOAMI",
+    "COMMAND COUNT", "SCRIPT LOAD return", "SCRIPT EXISTS none", "MEMORY USAGE key", "PUBSUB NUMSUB news", "TIME"])
+def test_no_administrative_command_takes_a_round_trip_each_when_pipelined(two_core_member, command):
+    """A round trip takes a turn of each core."""
+    def turns():
+        return int(two_core_member.info("stats")["eventloop_cycles"])
+
+    for port in two_core_member.info("coronet")["core_ports"].split(","):
+        with Connection(("127.0.0.1", int(port))) as client:
+            before = turns()
+            assert not any(reply.startswith(b"-") for reply in client.pipeline([command.split()] * CALLS))
+            assert turns() - before < CALLS * 0.75
+
+
+def test_a_report_from_sleeping_cores_is_current(node8):
+    with node8.connect() as reader, node8.connect() as writer:
+        assert writer.ask("FLUSHALL") == b"OK"
+        for count in range(1, 200):
+            assert writer.ask("SET", count, 1) == b"OK"
+            assert all(b"db0:keys=%d," % count in reader.ask("INFO") for _ in range(2))
 
 
 def test_a_pipelined_report_shows_the_writes_before_it(node8):

@@ -119,6 +119,21 @@ def test_the_least_recently_used_scripts_are_dropped(proxy, nodes, count, paddin
         assert client.ask("EVALSHA", digest(scripts[1]), 1, "key").startswith("NOSCRIPT")
 
 
+def test_a_user_without_script_load_keeps_its_scripts(nodes):
+    for node in nodes:
+        node.run("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all", "-script")
+    with Proxy("--cluster", nodes[0]) as proxy, proxy.connect() as client:
+        assert proxy.ask("FLUSHALL") == proxy.ask("SCRIPT", "FLUSH") == client.ask("AUTH", "app", "secret") == b"OK"
+        assert client.ask("EVAL", COUNT, 1, "first") == 1
+        check_counting(client, "key", is_transaction=True)
+
+
+def test_a_digest_may_follow_its_text_in_one_pipeline(proxy):
+    calls = [("EVAL", COUNT, 1, "first"), *(("EVALSHA", digest(COUNT), 1, number) for number in range(20))]
+    with proxy.connect() as client:
+        assert list(map(parse, client.pipeline([("SCRIPT", "FLUSH"), *calls]))) == [b"OK"] + [1] * 21
+
+
 def test_a_function_runs_on_a_node_that_joins_later(cluster):
     [first] = cluster.start(1)
     cluster.form(primaries=1)
@@ -132,8 +147,8 @@ def test_a_function_runs_on_a_node_that_joins_later(cluster):
 @pytest.mark.parametrize("way_back", ["SELECT 0", "RESET"])
 def test_after_a_refused_select_no_command_reaches_database_0(proxy, way_back):
     assert proxy.ask("RPUSH", "jobs", "mail") == 1
-    lines = ["FLUSHDB", "FLUSHALL", "LPOP jobs", "LLEN jobs", "DEL jobs other", "SET other 1", "KEYS *", "SCAN 0", "DBSIZE", "INFO",
-             "BLPOP jobs 0", "EVAL \"return redis.call('DEL', 'jobs')\" 1 jobs", "WATCH jobs", "MULTI", "DEL jobs", "SUBSCRIBE news"]
+    lines = ["FLUSHDB", "FLUSHALL", "LPOP jobs", "LLEN jobs", "DEL jobs other", "SET other 1", "KEYS *", "SCAN 0", "DBSIZE",
+             "BLPOP jobs 0", "EVAL \"return redis.call('DEL', 'jobs')\" 1 jobs", "WATCH jobs", "MULTI", "DEL jobs"]
     with proxy.connect() as client:
         # One pipeline: a client need not wait for the reply to SELECT.
         refusal, *replies = client.pipeline([("SELECT", 1), *map(words, lines)])
@@ -141,6 +156,7 @@ def test_after_a_refused_select_no_command_reaches_database_0(proxy, way_back):
         for line, reply in zip(lines, replies, strict=True):
             assert reply.startswith(b"-NOSELECT") and b"--continue-after-select" in reply, line
         assert [client.line(line) for line in ("PING", "ECHO a", "CLIENT SETNAME cache")] == [b"+PONG\r\n", b"$1\r\na\r\n", b"+OK\r\n"]
+        assert client.ask("PUBLISH", "news", "no database") == 0
         assert client.ask("HELLO", 2)[0] == b"server"
         assert "NOSELECT" not in client.ask("AUTH", "nobody", "wrong")
         assert client.line("SELECT 2").startswith(b"-")

@@ -4,7 +4,7 @@ import Wire
 
 // Values of every type, summed as redis-server sums them: a list in order, the others in any.
 extension DataDigest {
-    mutating func mixValue(of id: EntryID, in shard: borrowing Shard) {
+    package mutating func mixValue(of id: EntryID, in shard: borrowing Shard) {
         let (kind, isExpiring) = (shard.kind(of: id), shard.expiry(of: id) != nil)
         if kind == .string { return mixValue(shard.value(of: id).copied(), isExpiring: isExpiring) }
         mix([0, 0, 0, kind.rawValue])

@@ -9,10 +9,14 @@ import Hooks
 ///     value   mix(type) mix(value) [add("!!expire!!") if it expires]
 ///     key     mix(name), then as value
 ///     all     for each database with keys, in order: mix(number), then add(digest of the key) for each key
-struct DataDigest: Equatable, Sendable {
+package struct DataDigest: Equatable, Sendable {
     private(set) var bytes = [UInt8](repeating: 0, count: 20)
 
     static let zero = DataDigest()
+
+    package init() {}
+
+    private init(bytes: [UInt8]) { self.bytes = bytes }
 
     mutating func add(_ more: [UInt8]) { combine(DataDigest(bytes: SHA1.digest(more))) }
 

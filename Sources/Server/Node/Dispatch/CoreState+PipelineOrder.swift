@@ -196,7 +196,7 @@ extension CommandID {
     /// Whether a command of the connection changes nothing that another one shows, so that it need not wait for one like it.
     func onlyReports(_ arguments: Arguments) -> Bool {
         guard isContainer, let subcommand = CommandTable.namedSubcommand(of: self, arguments) else {
-            return self == .info
+            return self == .info || self == .role
         }
         return switch subcommand {
         case .clusterCountKeysInSlot, .clusterGetKeysInSlot, .clusterKeySlot, .clusterInfo, .clusterMyID,

@@ -227,7 +227,7 @@ extension CoreState {
             }
             connections[index].reply.integer(count)
         case .role:
-            return askAllCores(for: index) {
+            return report(for: index, from: [.first]) {
                 $0.replicationReport
             } finish: { _, reports, reply in
                 reports[0].writeRole(to: &reply)

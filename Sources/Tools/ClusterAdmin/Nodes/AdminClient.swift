@@ -120,7 +120,8 @@ package final class AdminClient {
         }
     }
 
-    private func connect(to node: NodeAddress) throws -> NodeConnection {
+    /// A connection of the caller's own.
+    package func connect(to node: NodeAddress) throws -> NodeConnection {
         let connection = try NodeConnection(to: node, tls: tls?.context, timeoutSeconds: timeoutSeconds)
         if let password,
             case .error(let text) = try connection.request(["AUTH", user ?? "default", password])

@@ -5,7 +5,7 @@ import Wire
 
 /// A blocking RESP connection with a time limit on every request. It uses no ring, so a cluster can be managed
 /// from a machine without io_uring. After an error it must not be used again.
-final class NodeConnection {
+package final class NodeConnection {
     /// CLUSTER NODES of 1,000 nodes with scattered slots is below 1 MB.
     private static let replyBytesMax = 16 << 20
 
@@ -41,9 +41,11 @@ final class NodeConnection {
     func allowOrderlyClose() { SocketOptions.setResetOnClose(descriptor, false) }
 
     /// Replaces the time limit.
-    func allowSilence(seconds: Int) {
+    /// - Parameter polling: the caller reads by `poll` alone, and limits its own wait.
+    package func allowSilence(seconds: Int, polling: Bool = false) {
         limitSeconds = seconds
         Self.setTimeouts(of: descriptor, seconds: seconds)
+        if polling { Self.setTimeouts(of: descriptor, seconds: 1, options: [SO_RCVTIMEO]) }
     }
 
     /// Sends one command. An error reply is returned, not thrown.
@@ -62,7 +64,7 @@ final class NodeConnection {
         return try receiveReplies(commands.count)
     }
 
-    func send(_ bytes: [UInt8]) throws {
+    package func send(_ bytes: [UInt8]) throws {
         if let session {
             do { return try session.send(bytes) } catch { throw Self.failure(error, limitSeconds) }
         }
@@ -107,13 +109,26 @@ final class NodeConnection {
 
     /// Returns how many bytes have come; 0 once the server has closed the connection.
     func receive(into chunk: inout [UInt8]) throws -> Int {
+        guard let count = try poll(into: &chunk) else {
+            throw session == nil
+                ? Self.failure(EAGAIN, limitSeconds) : Self.failure(.socket(errno: EAGAIN), limitSeconds)
+        }
+        return count
+    }
+
+    /// As `receive`, but nil if nothing has come within the time limit.
+    package func poll(into chunk: inout [UInt8]) throws -> Int? {
         if let session {
-            do { return try session.receive(into: &chunk) } catch { throw Self.failure(error, limitSeconds) }
+            do { return try session.receive(into: &chunk) } catch {
+                if case .socket(errno: EAGAIN) = error { return nil }
+                throw Self.failure(error, limitSeconds)
+            }
         }
         while true {
             // Safe: recv fills at most the array.
             let count = unsafe recv(descriptor, &chunk, chunk.count, 0)
             if count >= 0 { return count }
+            if errno == EAGAIN { return nil }
             if errno != EINTR { throw Self.failure(errno, limitSeconds) }
         }
     }
@@ -162,9 +177,11 @@ final class NodeConnection {
         return descriptor
     }
 
-    private static func setTimeouts(of descriptor: Int32, seconds: Int) {
+    private static func setTimeouts(
+        of descriptor: Int32, seconds: Int, options: [Int32] = [SO_SNDTIMEO, SO_RCVTIMEO]
+    ) {
         var limit = timeval(tv_sec: seconds, tv_usec: 0)
-        for option in [SO_SNDTIMEO, SO_RCVTIMEO] {
+        for option in options {
             // Safe: the structure is read during the call.
             unsafe setsockopt(descriptor, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
         }

@@ -46,7 +46,7 @@ struct NodeState {
 }
 
 extension AdminClient {
-    func view(from node: NodeAddress) throws -> ClusterView {
+    package func view(from node: NodeAddress) throws -> ClusterNodes {
         let text = try run(["CLUSTER", "NODES"], on: node)
         do { return try ClusterView(parsing: text) } catch { throw AdminError("\(node): \(error)") }
     }
@@ -78,3 +78,9 @@ extension AdminClient {
         return NodeState(view: try view(from: node), info: info, settings: settings)
     }
 }
+
+/// The fields of a reply to INFO, by name.
+package func infoFields(of text: String) -> [String: String] { NodeState.fields(of: text) }
+
+/// The parts of a field such as `keys=3,expires=0`.
+package func infoParts(of field: String) -> [String: String] { NodeState.parts(of: field) }

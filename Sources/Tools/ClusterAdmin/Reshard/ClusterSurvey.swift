@@ -148,7 +148,7 @@ extension AdminClient {
 
 extension Reply {
     /// Of a string, an error or an integer; empty otherwise.
-    var text: String {
+    package var text: String {
         switch self {
         case .bulk(let bytes), .status(let bytes), .error(let bytes): String(decoding: bytes, as: UTF8.self)
         case .integer(let number): String(number)

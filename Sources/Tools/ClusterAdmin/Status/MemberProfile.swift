@@ -197,7 +197,7 @@ extension AdminClient {
     }
 
     /// The code of each function library. Nil if the node refuses.
-    func libraries(of node: NodeAddress) throws -> [String: [UInt8]]? {
+    package func libraries(of node: NodeAddress) throws -> [String: [UInt8]]? {
         guard case .array(let entries) = try request(["FUNCTION", "LIST", "WITHCODE"], on: node) else {
             return nil
         }

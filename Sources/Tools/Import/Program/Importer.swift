@@ -1,0 +1,388 @@
+import ClusterAdmin
+import Configuration
+import Glibc
+import Reactor
+import Synchronization
+import Wire
+
+/// What an import tells the operator: a line, and the same for programs.
+package struct ImportEvent {
+    package let text: String
+    package let json: JSON
+    /// The next one replaces it.
+    package let isProgress: Bool
+
+    init(_ name: String, _ text: String, _ fields: [(String, JSON)] = []) {
+        (self.text, isProgress) = (text, name == "progress")
+        json = .members([("event", .text(name)), ("message", .text(text))] + fields)
+    }
+}
+
+/// Carries out a plan. Lives on the calling thread.
+package final class Importer {
+    /// A copier and its thread.
+    private final class Worker {
+        /// So many offsets are kept for a copier that is behind.
+        private static let marksMax = 4096
+
+        /// Empty for memcached.
+        let slots: [ClosedRange<Int>]
+        let panel = CopierPanel()
+        private var thread: PinnedThread?
+        /// Offsets that the source's primary has had and the target has not, oldest first.
+        private var marks: [(history: String, offset: Int, at: Instant)] = []
+        /// The target has all that the primary had then.
+        private(set) var completeAt: Instant?
+
+        init(slots: [ClosedRange<Int>], make: @escaping @Sendable (CopierPanel) -> Copier) throws {
+            self.slots = slots
+            let panel = panel
+            do { thread = try PinnedThread(name: "import") { make(panel).run() } } catch {
+                throw ImportError("cannot start a thread: \(error.description)")
+            }
+        }
+
+        var status: CopierPanel.Status { panel.status.withLock { $0 } }
+
+        func stop() {
+            panel.mustStop.store(true, ordering: .relaxed)
+            thread.take()?.join()
+        }
+
+        func review(_ shard: Layout.Shard, at time: Instant) {
+            marks.removeAll { $0.history != shard.history }
+            if marks.count == Self.marksMax { marks.removeLast() }
+            marks.append((shard.history, shard.number("master_repl_offset"), time))
+            guard let position = status.position, position.history == shard.history else {
+                return completeAt = nil
+            }
+            let reached = marks.prefix { $0.offset <= position.offset }
+            completeAt = reached.last?.at ?? completeAt
+            marks.removeFirst(reached.count)
+        }
+
+        func lagSeconds(at time: Instant) -> Double {
+            marks.first.map { Double(time.nanoseconds(since: $0.at)) / 1e9 } ?? 0
+        }
+    }
+
+    private static let pollMicros: UInt32 = 200_000
+    /// The source counts as quiet after this long without a write.
+    private static let quietMillis: UInt64 = 1000
+
+    private let plan: ImportPlan
+    private let options: ImportOptions
+    private let context: ImportContext
+    private let report: (ImportEvent) -> Void
+    private let source: LayoutReader
+    private let target: LayoutReader
+    private var history: TargetHistory
+    private var workers: [Worker] = []
+    private var began = SystemClock.monotonic
+    private var answeredAt = SystemClock.monotonic
+    private var isWaiting = false
+    private var hasCaughtUp = false
+    private var finishingSince: Instant?
+    private var hasWarnedOfWrites = false
+    private var evictedCount = 0
+    private var mustStartOver = false
+    private var copiedLibraries: Set<String> = []
+
+    package init(_ plan: ImportPlan, report: @escaping (ImportEvent) -> Void) {
+        (self.plan, options, self.report) = (plan, plan.options, report)
+        context = ImportContext(plan.options, source: plan.source, target: plan.target)
+        source = LayoutReader(plan.options.source[0], knowing: plan.source)
+        target = LayoutReader(plan.options.target, knowing: plan.target)
+        history = TargetHistory(plan.target)
+    }
+
+    /// - Parameter isAskedToFinish: ends `--follow` once the source is quiet and the target has all of its writes.
+    package func run(isAskedToFinish: () -> Bool) throws {
+        defer { stop(workers) }
+        // The question may have taken long.
+        let layout = try target.read()
+        if !options.isFromMemcached, !options.replaces, layout.sum({ $0.keyCount(in: 0) }) > 0 {
+            throw ImportError("the target holds keys now; --replace deletes them first")
+        }
+        history = TargetHistory(layout)
+        context.target.withLock { $0 = layout }
+        try startAll(emptying: options.replaces)
+        while true {
+            usleep(Self.pollMicros)
+            if finishingSince == nil, options.follows, isAskedToFinish() {
+                finishingSince = SystemClock.monotonic
+                report(
+                    ImportEvent(
+                        "finishing",
+                        "Finishing once the source is quiet and the target has all of its writes. Ctrl-C again aborts."
+                    ))
+            }
+            let isSteady = try watchBothSides()
+            for note in context.notes.withLock({ exchange(&$0, with: []) }) {
+                report(ImportEvent("note", note))
+            }
+            if let failure = workers.lazy.compactMap(\.status.failure).first { throw ImportError(failure) }
+            if try showProgress(isSteady: isSteady) { return conclude() }
+        }
+    }
+
+    // MARK: Copiers
+
+    private func stop(_ some: [Worker]) {
+        for worker in some { worker.panel.mustStop.store(true, ordering: .relaxed) }
+        for worker in some { worker.stop() }
+        workers.removeAll { worker in some.contains { $0 === worker } }
+    }
+
+    private func startAll(emptying: Bool) throws {
+        let context = context
+        (began, hasCaughtUp) = (SystemClock.monotonic, false)
+        guard let layout = context.source.withLock({ $0 }) else {
+            workers = try options.source.map { server in
+                try Worker(slots: []) { MemcachedCopier(server: server, context, $0) }
+            }
+            return
+        }
+        // One flush is much faster than a scan for each shard's slots.
+        for shard in context.target.withLock({ $0.shards }) where emptying {
+            try target.client.run(["FLUSHDB", "ASYNC"], on: shard.primary)
+        }
+        context.hasFunctionChange.store(true, ordering: .relaxed)
+        try start(layout.shards, needsPurge: false)
+    }
+
+    private func start(_ shards: [Layout.Shard], needsPurge: Bool) throws {
+        let (context, scans) = (context, plan.method == .scan)
+        for slots in shards.map(\.slots) {
+            workers.append(
+                try Worker(slots: slots) {
+                    scans
+                        ? ShardScanner(slots: slots, needsPurge: needsPurge, context, $0)
+                        : ShardFollower(slots: slots, needsPurge: needsPurge, context, $0)
+                })
+        }
+    }
+
+    // MARK: Watching
+
+    /// Returns whether both sides have answered, and neither is in the middle of a change.
+    private func watchBothSides() throws -> Bool {
+        do {
+            // The target comes last: what it had confirmed before must still be there.
+            let isSourceSteady = try options.isFromMemcached || watchSource()
+            let isSteady = try watchTarget() && isSourceSteady
+            (answeredAt, isWaiting) = (SystemClock.monotonic, false)
+            return isSteady
+        } catch let error as ImportError {
+            throw error
+        } catch {
+            if !exchange(&isWaiting, with: true) { context.note("Waiting: \(error).") }
+            guard !hasTimedOut(since: answeredAt) else {
+                throw ImportError("gave up after \(options.timeoutSeconds) s: \(error)")
+            }
+            return false
+        }
+    }
+
+    private func hasTimedOut(since start: Instant) -> Bool {
+        SystemClock.monotonic > start.advanced(byMillis: UInt64(options.timeoutSeconds) * 1000)
+    }
+
+    private func watchSource() throws -> Bool {
+        let (time, layout) = (SystemClock.monotonic, try source.read())
+        guard
+            Set(layout.shards.map(\.runID)).isDisjoint(
+                with: context.target.withLock { $0.shards.map(\.runID) })
+        else {
+            throw ImportError("the source has become a replica of the target")
+        }
+        let wasSame =
+            context.source.withLock { exchange(&$0, with: layout) }?.shards.map(\.slots)
+            == layout.shards.map(\.slots)
+        stop(workers.filter { layout.shard(with: $0.slots) == nil })
+        for worker in workers {
+            if let shard = layout.shard(with: worker.slots) { worker.review(shard, at: time) }
+        }
+        guard wasSame, !layout.isMoving else { return false }
+        if case let missing = layout.shards.filter({ shard in !workers.contains { $0.slots == shard.slots } }),
+            !missing.isEmpty
+        {
+            context.note(
+                "Copying \(counted(missing.count, "shard")) again, because slots of the source have moved.")
+            try start(missing, needsPurge: true)
+        }
+        if context.hasFunctionChange.exchange(false, ordering: .relaxed) {
+            do { try copyFunctions(of: layout) } catch {
+                context.hasFunctionChange.store(true, ordering: .relaxed)
+                throw error
+            }
+        }
+        return true
+    }
+
+    private func watchTarget() throws -> Bool {
+        let layout = try target.read()
+        let before = context.target.withLock { exchange(&$0, with: layout) }
+        for shard in layout.shards {
+            guard let old = before.shards.first(where: { $0.runID == shard.runID }) else { continue }
+            evictedCount += max(0, shard.number("evicted_keys") - old.number("evicted_keys"))
+        }
+        if evictedCount > 0 { context.isEvicting.store(true, ordering: .relaxed) }
+        // A server that does not answer is what the verdict is about.
+        let verdict = history.judge(layout, at: SystemClock.monotonic) { try? target.info(of: $0) }
+        if case .broken(let reason) = verdict {
+            context.note("Copying again, because \(reason).")
+            stop(workers)
+            mustStartOver = true
+        }
+        guard mustStartOver else { return verdict == .whole }
+        // A key that is on its way between two primaries could escape the flush.
+        guard !layout.isMoving else { return false }
+        stop(workers)
+        try startAll(emptying: true)
+        mustStartOver = false
+        return false
+    }
+
+    /// Gives every primary of the target the source's libraries. Those that the import has brought and the source has deleted go.
+    private func copyFunctions(of layout: Layout) throws {
+        var libraries: [String: [UInt8]] = [:]
+        for shard in layout.shards {
+            guard let own = try source.client.libraries(of: shard.primary) else {
+                return context.note(
+                    "Warning: \(shard.primary) refuses FUNCTION LIST, so no function libraries are copied.")
+            }
+            libraries.merge(own) { first, _ in first }
+        }
+        for primary in context.target.withLock({ $0.shards.map(\.primary) })
+        where !libraries.isEmpty || !copiedLibraries.isEmpty {
+            let present = try target.client.libraries(of: primary) ?? [:]
+            let gone = copiedLibraries.filter { libraries[$0] == nil && present[$0] != nil }
+            let commands =
+                gone.map { ["FUNCTION", "DELETE", $0].map { Array($0.utf8) } }
+                + libraries.filter { present[$0.key] != $0.value }.map {
+                    ["FUNCTION", "LOAD", "REPLACE"].map { Array($0.utf8) } + [$0.value]
+                }
+            for case .error(let text) in commands.isEmpty
+                ? [] : try target.client.pipeline(commands, on: primary)
+            {
+                throw Pipe.failure(
+                    String(decoding: text, as: UTF8.self), of: "a function library", on: primary)
+            }
+        }
+        copiedLibraries = Set(libraries.keys)
+    }
+
+    // MARK: Reporting
+
+    private func total(_ value: (CopierPanel.Status) -> Int) -> Int {
+        workers.reduce(0) { $0 + value($1.status) }
+    }
+
+    /// Returns whether the import is complete.
+    private func showProgress(isSteady: Bool) throws -> Bool {
+        let (now, keys) = (SystemClock.monotonic, total(\.keyCount))
+        if let finishingSince, hasTimedOut(since: finishingSince) {
+            throw ImportError(
+                "the source was not quiet, or the target did not catch up, within \(options.timeoutSeconds) s"
+            )
+        }
+        let coversAll =
+            options.isFromMemcached || workers.reduce(0) { $0 + $1.slots.joined().count } == Slot.count
+        guard coversAll, !workers.isEmpty, workers.allSatisfy(\.status.hasCopy) else {
+            let done = total { $0.keyCount + $0.expiredCount + $0.keptCount }
+            let seconds =
+                done == 0
+                ? nil
+                : Int(
+                    Double(now.nanoseconds(since: began)) / 1e9 * Double(max(0, plan.keyCount - done))
+                        / Double(done))
+            report(
+                ImportEvent(
+                    "progress",
+                    "Copying: \(min(99, done * 100 / max(1, plan.keyCount)))%, \(counted(keys, "key"))"
+                        + (seconds.map { ", about \($0) s left" } ?? ""),
+                    [("keys", .integer(keys)), ("seconds_left", seconds.map(JSON.integer) ?? .null)]))
+            hasCaughtUp = false
+            return false
+        }
+        guard plan.method == .replication else { return isSteady }
+        let (lag, writes) = (workers.map { $0.lagSeconds(at: now) }.max() ?? 0, total(\.writeCount))
+        let completeAt = isSteady ? workers.map { $0.completeAt ?? .past }.min() ?? .past : .past
+        guard options.follows else { return completeAt > .past }
+        let fields: [(String, JSON)] = [
+            ("keys", .integer(keys)), ("writes", .integer(writes)),
+            ("lag_seconds", .number((lag * 10).rounded() / 10)),
+        ]
+        let isCaughtUp = completeAt > .past && lag < 1
+        if isCaughtUp { for worker in workers { worker.panel.status.withLock { $0.copyCount = 0 } } }
+        if isCaughtUp, !exchange(&hasCaughtUp, with: true) {
+            report(
+                ImportEvent(
+                    "caught-up", "Caught up. To finish, stop the writes to the source and press Ctrl-C.",
+                    fields))
+        }
+        report(
+            ImportEvent(
+                "progress", "Following: \(counted(writes, "write")), \((lag * 10).rounded() / 10) s behind",
+                fields))
+        guard let finishingSince, completeAt > finishingSince,
+            !context.hasFunctionChange.load(ordering: .relaxed)
+        else { return false }
+        let isQuiet = workers.allSatisfy {
+            $0.status.lastWriteAt.advanced(byMillis: Self.quietMillis) < completeAt
+        }
+        if !isQuiet, now > finishingSince.advanced(byMillis: 3 * Self.quietMillis),
+            !exchange(&hasWarnedOfWrites, with: true)
+        {
+            report(ImportEvent("note", "Clients still write to the source."))
+        }
+        return isQuiet
+    }
+
+    private func conclude() {
+        var lines: [String] = []
+        let layout = context.source.withLock { $0 }
+        let offsets = workers.compactMap { worker in
+            worker.status.position.flatMap { position in
+                layout?.shard(with: worker.slots).map { ($0.primary, position) }
+            }
+        }
+        if options.follows {
+            lines = offsets.map { "The target has all writes of \($0) up to its offset \($1.offset)." }
+            lines.append(
+                "Nothing is outstanding, and the source has had no write for \(Self.quietMillis / 1000) s.")
+        }
+        let (keys, expired, kept, others) = (
+            total(\.keyCount), total(\.expiredCount), total(\.keptCount), total(\.otherDatabaseCount)
+        )
+        if evictedCount > 0 {
+            lines.append(
+                "Warning: the target has evicted \(counted(evictedCount, "key")); raise maxmemory to keep all."
+            )
+        }
+        let details = [
+            (total(\.writeCount), "writes followed"), (expired, "had expired"),
+            (kept, "were on the target already"),
+            (others, "keys and writes of other databases were left out"),
+        ]
+        lines.append(
+            (["Imported \(counted(keys, "key"))"] + details.filter { $0.0 > 0 }.map { "\($0) \($1)" }).joined(
+                separator: "; ") + ".")
+        let shards = offsets.map {
+            JSON.members([
+                ("primary", .text("\($0)")), ("replication_id", .text($1.history)),
+                ("offset", .integer($1.offset)),
+            ])
+        }
+        report(
+            ImportEvent(
+                "done", lines.joined(separator: "\n"),
+                [
+                    ("keys", .integer(keys)), ("writes", .integer(total(\.writeCount))),
+                    ("expired", .integer(expired)), ("kept", .integer(kept)),
+                    ("left_out", .integer(others)), ("evicted", .integer(evictedCount)),
+                    ("shards", .array(shards)),
+                ]))
+    }
+}

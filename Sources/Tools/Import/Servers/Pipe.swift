@@ -1,0 +1,181 @@
+import ClusterAdmin
+import TLS
+import Wire
+
+/// One side of an import: an address, and how to log in to the servers behind it.
+package struct Endpoint: Sendable {
+    package let address: NodeAddress
+    let user: String?
+    let password: String?
+    let tls: TLSSource?
+
+    package init(_ address: NodeAddress, user: String?, password: String?, tls: TLSSource?) {
+        (self.address, self.user, self.password, self.tls) = (address, user, password, tls)
+    }
+
+    func makeClient() -> AdminClient { AdminClient(user: user, password: password, tls: tls) }
+}
+
+/// A pipelined connection of one thread. Its errors are `LinkError`s that name the server, and it is not used after one.
+final class Pipe {
+    /// Runs each second while the server is silent, and throws to stop waiting.
+    typealias Idle = () throws -> Void
+
+    private static var replyLimits: ReplyParser.Limits {
+        var limits = ReplyParser.Limits.default
+        limits.maxBulkLength = 4 << 30
+        return limits
+    }
+
+    let address: NodeAddress
+    var input = ByteBuffer()
+    var output = ReplyWriter()
+    private let connection: NodeConnection
+    private let timeoutSeconds: Int
+    private var chunk = [UInt8](repeating: 0, count: 256 << 10)
+
+    /// - Parameter logsIn: false for memcached, which has no AUTH.
+    init(to address: NodeAddress, of side: Endpoint, logsIn: Bool = true, timeoutSeconds: Int) throws {
+        (self.address, self.timeoutSeconds) = (address, timeoutSeconds)
+        let client = logsIn ? side.makeClient() : AdminClient(password: nil, tls: side.tls)
+        do { connection = try client.connect(to: address) } catch { throw LinkError("\(address): \(error)") }
+        connection.allowSilence(seconds: timeoutSeconds, polling: true)
+    }
+
+    func add(_ words: [String], _ key: [UInt8]? = nil) {
+        output.array(words.count + (key == nil ? 0 : 1))
+        for word in words { output.bulk(word) }
+        if let key { output.bulk(key.span.raw) }
+    }
+
+    func flush() throws {
+        let bytes = output.buffer.bytes.copied()
+        output.buffer.removeAll(keepingCapacity: bytes.count <= 4 << 20)
+        try send(bytes)
+    }
+
+    func send(_ bytes: [UInt8]) throws {
+        do { try connection.send(bytes) } catch { throw LinkError("\(address): \(error)") }
+    }
+
+    /// Appends to `input` what comes within a second, and returns how much that is.
+    func poll() throws -> Int {
+        let count: Int?
+        do { count = try connection.poll(into: &chunk) } catch { throw LinkError("\(address): \(error)") }
+        guard count != 0 else { throw LinkError("\(address): the server closed the connection") }
+        input.append(chunk[..<(count ?? 0)])
+        return count ?? 0
+    }
+
+    /// Waits until more has come, and returns how much.
+    @discardableResult
+    func fill(_ idle: Idle) throws -> Int {
+        for _ in 0..<timeoutSeconds {
+            if case let count = try poll(), count > 0 { return count }
+            try idle()
+        }
+        throw LinkError("\(address): no answer within \(timeoutSeconds) s")
+    }
+
+    /// The next line that is not empty, without its end.
+    func line(_ idle: Idle) throws -> String {
+        while true {
+            var end = 0
+            while end < input.count, input.bytes.byte(at: end) != 10 { end += 1 }
+            guard end < input.count else {
+                guard end < 1 << 16 else { throw LinkError("\(address): a line is longer than 64 KiB") }
+                try fill(idle)
+                continue
+            }
+            let bytes = input.copy(0..<end)
+            let text = String(decoding: bytes.last == 13 ? bytes.dropLast() : bytes[...], as: UTF8.self)
+            input.removePrefix(end + 1)
+            if !text.isEmpty { return text }
+            try idle()
+        }
+    }
+
+    /// Shows so many replies to `body`, which must not use this pipe.
+    func read(_ count: Int, _ idle: Idle, _ body: (RawSpan) throws -> Void) throws {
+        var parser = ReplyParser(limits: Self.replyLimits)
+        var left = count
+        while left > 0 {
+            var used = 0
+            while left > 0, used < input.count {
+                let outcome = parser.next(input.bytes.from(used))
+                if case .failure = outcome {
+                    throw LinkError("\(address): the reply is not in the Redis protocol")
+                }
+                guard case .reply(_, let length) = outcome else { break }
+                try input.withBytes { try body($0.extracting(used..<used + length)) }
+                (used, left) = (used + length, left - 1)
+            }
+            input.removePrefix(used)
+            if left > 0 { try fill(idle) }
+        }
+    }
+
+    /// Sends what has been added, and shows so many replies to `body`.
+    func exchange(_ count: Int, _ idle: Idle, _ body: (Reply) throws -> Void) throws {
+        try flush()
+        let address = address
+        try read(count, idle) { bytes in
+            guard let reply = try? Reply(bytes, limits: Self.replyLimits) else {
+                throw LinkError("\(address): the reply is malformed")
+            }
+            try body(reply)
+        }
+    }
+
+    /// Runs one command. An error reply is thrown.
+    @discardableResult
+    func run(_ words: [String], _ last: [UInt8]? = nil, _ idle: Idle) throws -> Reply {
+        var answer = Reply.null
+        add(words, last)
+        try exchange(1, idle) { answer = $0 }
+        if case .error = answer { throw Self.failure(answer.text, of: words[0], on: address) }
+        return answer
+    }
+
+    /// One step of a SCAN; the next cursor is nil at its end.
+    func scan(from cursor: String, _ idle: Idle) throws -> (keys: [[UInt8]], next: String?) {
+        guard case .array(let items) = try run(["SCAN", cursor, "COUNT", "500"], nil, idle), items.count == 2,
+            case .array(let keys) = items[1]
+        else { throw ImportError("\(address): unexpected reply to SCAN") }
+        return (keys.compactMap(\.bytes), items[0].text == "0" ? nil : items[0].text)
+    }
+
+    /// Whether an error reply says that the command has not run, and may succeed later or elsewhere.
+    static func isPassing(_ error: String) -> Bool {
+        [
+            "MOVED", "ASK", "TRYAGAIN", "CLUSTERDOWN", "LOADING", "READONLY", "MASTERDOWN", "NOMASTERLINK",
+            "BUSY", "NOREPLICAS",
+        ]
+        .contains(error.prefix { $0 != " " })
+    }
+
+    static func failure(_ error: String, of command: String, on address: NodeAddress) -> any Error {
+        let text = "\(address) refused \(command): \(error)"
+        return isPassing(error) ? LinkError(text) : ImportError(text)
+    }
+}
+
+// A span cannot borrow a property of a class, so these borrow the buffer for one call.
+extension ByteBuffer {
+    func copy(_ range: Range<Int>) -> [UInt8] { bytes.extracting(range).copied() }
+    func withBytes<Value>(_ body: (RawSpan) throws -> Value) rethrows -> Value { try body(bytes) }
+}
+
+extension Reply {
+    var bytes: [UInt8]? { if case .bulk(let bytes) = self { bytes } else { nil } }
+}
+
+extension [UInt8] {
+    var slot: Int {
+        let bytes = self
+        return Int(Slot.of(key: bytes.span.raw).rawValue)
+    }
+
+    /// For messages.
+    var shown: String { String(decoding: prefix(100), as: UTF8.self).debugDescription }
+}

@@ -1,0 +1,225 @@
+import ArgumentParser
+import ClusterAdmin
+import Configuration
+import Glibc
+import Import
+import Service
+import Synchronization
+import TLS
+import Wire
+
+extension ImportOptions.Verification: ExpressibleByArgument {}
+
+/// A `--from`.
+struct SourceURL {
+    let isMemcached: Bool
+    let usesTLS: Bool
+    let address: NodeAddress
+
+    init(parsing text: String) throws {
+        let parts = text.split(separator: "://", maxSplits: 1).map(String.init)
+        guard parts.count == 2, ["redis", "rediss", "valkey", "valkeys", "memcached"].contains(parts[0])
+        else {
+            throw ValidationError("expected redis://HOST:PORT, rediss://HOST:PORT or memcached://HOST:PORT")
+        }
+        guard !parts[1].contains("@"), !parts[1].contains("/") else {
+            throw ValidationError(
+                "give the login by --from-user and --from-password, and a database by --database")
+        }
+        (isMemcached, usesTLS) = (parts[0] == "memcached", parts[0] == "rediss" || parts[0] == "valkeys")
+        address = try NodeAddress(parsing: parts[1])
+    }
+}
+
+/// The options of `ClusterLogin`, for the source.
+struct SourceLogin: ParsableArguments {
+    @Option(help: "The user to log in to the source as.")
+    var fromUser: String?
+    @Option(help: "The source's password. (default: $CORONET_FROM_AUTH)")
+    var fromPassword: String?
+    @Flag(help: "Connect to the source with TLS, as rediss:// does.")
+    var fromTls = false
+    @Option(
+        help: ArgumentHelp(
+            "Trust these CA certificates. (default: the system's, with --from-verify-host)", valueName: "file"
+        ), completion: .file())
+    var fromCacert: String?
+    @Option(help: ArgumentHelp("The client certificate.", valueName: "file"), completion: .file())
+    var fromCert: String?
+    @Option(
+        help: ArgumentHelp(
+            "Its private key. A password is read from $CORONET_TLS_KEY_PASS.", valueName: "file"),
+        completion: .file())
+    var fromKey: String?
+    @Option(
+        help: ArgumentHelp("The server name to send, and to verify in place of the host.", valueName: "name"))
+    var fromSni: String?
+    @Flag(help: "Require that the source's certificate names the host.")
+    var fromVerifyHost = false
+    @Flag(help: "Do not verify the source's certificate.")
+    var fromInsecure = false
+
+    private var password: String? { fromPassword ?? ServiceManager.environment("CORONET_FROM_AUTH") }
+
+    func validate(usesTLS: Bool) throws {
+        let hasDetails =
+            [fromCacert, fromCert, fromKey, fromSni].contains { $0 != nil } || fromVerifyHost || fromInsecure
+        // Ignoring them would send a password in the clear.
+        if hasDetails, !usesTLS, !fromTls {
+            throw ValidationError("The source's TLS options need rediss:// or --from-tls.")
+        }
+        if (fromCert == nil) != (fromKey == nil) {
+            throw ValidationError("Give both --from-cert and --from-key.")
+        }
+        if fromVerifyHost, fromInsecure {
+            throw ValidationError("--from-verify-host and --from-insecure exclude each other.")
+        }
+        if fromUser != nil, password == nil { throw ValidationError("--from-user needs a password.") }
+    }
+
+    func endpoint(at url: SourceURL) throws -> Endpoint {
+        var options = TLSOptions()
+        (options.caFile, options.certificateFile, options.keyFile) = (
+            fromCacert ?? "", fromCert ?? "", fromKey ?? ""
+        )
+        (options.keyPassword, options.serverName, options.verifiesHost) = (
+            TLSFlags.keyPassword, fromSni ?? "", fromVerifyHost
+        )
+        options.verification = fromInsecure ? .no : .yes
+        let tls = url.usesTLS || fromTls ? TLSSource(try TLSContext(.client, options)) : nil
+        return Endpoint(url.address, user: fromUser, password: password, tls: tls)
+    }
+}
+
+struct ClusterImportCommand: ParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "import",
+        abstract: "Copy a running Redis, Valkey, Coronet or memcached into a cluster or a node.",
+        discussion: """
+            The source is never changed. With --follow, the command goes on applying the source's writes. To switch, stop those writes, \
+            press Ctrl-C, and point the clients at the target once the command has ended with status 0.
+            """)
+
+    private static let isInterrupted = Atomic(false)
+
+    @Argument(help: "Any node of the target, as HOST:PORT.", transform: { try NodeAddress(parsing: $0) })
+    var target: NodeAddress
+
+    @Option(
+        help: ArgumentHelp(
+            "Any server of the source, as redis://HOST:PORT. For memcached://HOST:PORT, repeat it for each server.",
+            valueName: "url"),
+        transform: { try SourceURL(parsing: $0) })
+    var from: [SourceURL]
+
+    @Flag(help: "Go on applying the source's writes until Ctrl-C or SIGTERM.")
+    var follow = false
+
+    @Flag(help: "Delete the target's keys first.")
+    var replace = false
+
+    @Option(help: "Copy this database of the source into database 0, and leave out the others.")
+    var database: Int?
+
+    @Option(help: ArgumentHelp("From memcached: let no copied key live longer.", valueName: "seconds"))
+    var maxTtl: Int?
+
+    @Option(
+        help: ArgumentHelp(
+            "Read at most this many megabytes per second. (default: no limit)", valueName: "MB/s"))
+    var rate: Double?
+
+    @Option(
+        defaultAsFlag: .sample, help: "Compare a sample or all keys at the end. With --dry-run, only compare."
+    )
+    var verify: ImportOptions.Verification?
+
+    @Flag(help: "Print one JSON object for each event. Needs --yes or --dry-run.")
+    var json = false
+
+    @OptionGroup var common: ClusterPlanOptions
+    @OptionGroup(title: "The source's login") var source: SourceLogin
+
+    func validate() throws {
+        guard let first = from.first else { throw ValidationError("Name the source with --from.") }
+        guard from.count == 1 || from.allSatisfy(\.isMemcached) else {
+            throw ValidationError("Only memcached takes several --from; of a Redis cluster, name one node.")
+        }
+        if first.isMemcached, follow || replace || database != nil {
+            throw ValidationError("--follow, --replace and --database do not apply to memcached.")
+        }
+        if !first.isMemcached, maxTtl != nil { throw ValidationError("--max-ttl applies only to memcached.") }
+        guard (1...1 << 30).contains(maxTtl ?? 1) else {
+            throw ValidationError("--max-ttl must be from 1 to \(1 << 30).")
+        }
+        guard (0..<1024).contains(database ?? 0) else {
+            throw ValidationError("--database must be from 0 to 1023.")
+        }
+        guard (0.001...1e6).contains(rate ?? 1) else {
+            throw ValidationError("--rate must be from 0.001 to 1000000.")
+        }
+        if json, !common.yes, !common.dryRun { throw ValidationError("--json needs --yes or --dry-run.") }
+        try source.validate(usesTLS: first.usesTLS)
+    }
+
+    func run() throws {
+        Terminal.hideSecrets(alsoAfter: ["--password", "-a", "--from-password"])
+        // Each shard of the source has a connection to each primary of the target.
+        _ = ProcessReport.raiseDescriptorLimit(to: 65536)
+        let (showProgress, json) = (Terminal.progressPrinter(redraws: !json), json)
+        func report(_ event: ImportEvent) {
+            showProgress(json ? event.json.encoded : event.text, !event.isProgress)
+        }
+        var advice = ""
+        do {
+            let options = try makeOptions()
+            if verify == nil || !common.dryRun {
+                let plan = try ImportPlan(options)
+                if json {
+                    Terminal.say(plan.json.encoded)
+                } else if !plan.problems.isEmpty {
+                    plan.lines.forEach(Terminal.say)
+                }
+                guard plan.problems.isEmpty else { fail("nothing was changed: \(plan.problems[0])") }
+                guard json ? !common.dryRun : common.confirm(plan.lines) else { return }
+                advice =
+                    "The target holds a part of the keys. Run the command again\(options.isFromMemcached ? "" : " with --replace")."
+                Terminal.sayOnInterrupt("Interrupted. \(advice)")
+                if follow {
+                    for number in [SIGINT, SIGTERM] {
+                        signal(number) { _ in Self.isInterrupted.store(true, ordering: .relaxed) }
+                    }
+                }
+                try Importer(plan, report: report).run {
+                    guard Self.isInterrupted.load(ordering: .relaxed) else { return false }
+                    Terminal.sayOnInterrupt("Interrupted. The target may lack writes of the source.")
+                    return true
+                }
+                advice = ""
+                Terminal.sayOnInterrupt("Interrupted. The import is complete.")
+            }
+            if let verify, try !Verifier(options, verify, report: report).run() { throw ExitCode.failure }
+        } catch let exit as ExitCode {
+            throw exit
+        } catch {
+            fail(advice.isEmpty ? "\(error)" : "\(error)\n\(advice)")
+        }
+    }
+
+    private func fail(_ text: String) -> Never {
+        if json { Terminal.say(JSON.members([("event", .text("error")), ("message", .text(text))]).encoded) }
+        Terminal.fail(text)
+    }
+
+    private func makeOptions() throws -> ImportOptions {
+        let login = common.login
+        var options = ImportOptions(
+            source: try from.map(source.endpoint),
+            target: Endpoint(
+                target, user: login.user, password: login.effectivePassword, tls: login.tls.source))
+        (options.isFromMemcached, options.follows, options.replaces) = (from[0].isMemcached, follow, replace)
+        (options.database, options.ttlSecondsMax) = (database, maxTtl)
+        (options.bytesPerSecond, options.timeoutSeconds) = (Int((rate ?? 0) * 1_048_576), common.timeout)
+        return options
+    }
+}
