@@ -130,7 +130,7 @@ package final class KeyExport {
         try restore(key, payload, expiry: nil)
         let hash = shard.hash(key.span.raw)
         if let entry = shard.find(key.span.raw, hash, in: database, at: now, .peek) { body(shard, entry) }
-        if let left = shard.locate(key.span.raw, hash, in: database) { shard.drop(left) }
+        if let left = shard.locate(key.span.raw, hash, in: database) { shard.remove(left, in: database) }
         while shard.freeRemovedCollections() {}
     }
 
@@ -219,7 +219,7 @@ package final class KeyExport {
             }
             for key in keys {
                 let hash = shard.hash(key.span.raw)
-                if let entry = shard.locate(key.span.raw, hash, in: other) { shard.drop(entry) }
+                if let entry = shard.locate(key.span.raw, hash, in: other) { shard.remove(entry, in: other) }
             }
             otherDatabaseCount += entries.count
         }
@@ -244,7 +244,7 @@ package final class KeyExport {
                 }
                 try export(name.bytes, hash, to: targets.owners[slot], openKey: openKey)
             }
-            if let left = shard.locate(name.bytes, hash, in: database) { shard.drop(left) }
+            if let left = shard.locate(name.bytes, hash, in: database) { shard.remove(left, in: database) }
         }
         for (key, (sender, target)) in senders where key != openKey {
             senders[key] = nil

@@ -20,14 +20,18 @@ struct SourceURL {
         let parts = text.split(separator: "://", maxSplits: 1).map(String.init)
         guard parts.count == 2, ["redis", "rediss", "valkey", "valkeys", "memcached"].contains(parts[0])
         else {
-            throw ValidationError("expected redis://HOST:PORT, rediss://HOST:PORT or memcached://HOST:PORT")
-        }
-        guard !parts[1].contains("@"), !parts[1].contains("/") else {
             throw ValidationError(
-                "give the login by --from-user and --from-password, and a database by --database")
+                "--from takes redis://HOST:PORT, rediss://HOST:PORT or memcached://HOST:PORT.")
+        }
+        guard !parts[1].contains("@") else {
+            throw ValidationError("Give the source's login by --from-user and --from-password.")
+        }
+        let place = parts[1].split(separator: "/", maxSplits: 1).map(String.init)
+        guard place.count == 1 || place.last == "0" else {
+            throw ValidationError("Name a database of the source by --database.")
         }
         (isMemcached, usesTLS) = (parts[0] == "memcached", parts[0] == "rediss" || parts[0] == "valkeys")
-        address = try NodeAddress(parsing: parts[1])
+        address = try NodeAddress(parsing: place[0])
     }
 }
 
@@ -108,9 +112,8 @@ struct ClusterImportCommand: ParsableCommand {
     @Option(
         help: ArgumentHelp(
             "Any server of the source, as redis://HOST:PORT. For memcached://HOST:PORT, repeat it for each server.",
-            valueName: "url"),
-        transform: { try SourceURL(parsing: $0) })
-    var from: [SourceURL]
+            valueName: "url"))
+    var from: [String]
 
     @Flag(help: "Go on applying the source's writes until Ctrl-C or SIGTERM.")
     var follow = false
@@ -141,6 +144,8 @@ struct ClusterImportCommand: ParsableCommand {
     @OptionGroup(title: "The source's login") var source: SourceLogin
 
     func validate() throws {
+        // The parser's own error would repeat the URL, which may have a password.
+        let from = try from.map(SourceURL.init)
         guard let first = from.first else { throw ValidationError("Name the source with --from.") }
         guard from.count == 1 || from.allSatisfy(\.isMemcached) else {
             throw ValidationError("Only memcached takes several --from; of a Redis cluster, name one node.")
@@ -183,7 +188,7 @@ struct ClusterImportCommand: ParsableCommand {
                 guard plan.problems.isEmpty else { fail("nothing was changed: \(plan.problems[0])") }
                 guard json ? !common.dryRun : common.confirm(plan.lines) else { return }
                 advice =
-                    "The target holds a part of the keys. Run the command again\(options.isFromMemcached ? "" : " with --replace")."
+                    "The target may hold a part of the keys. To start over, run the command again\(options.isFromMemcached ? "" : " with --replace")."
                 Terminal.sayOnInterrupt("Interrupted. \(advice)")
                 if follow {
                     for number in [SIGINT, SIGTERM] {
@@ -212,7 +217,7 @@ struct ClusterImportCommand: ParsableCommand {
     }
 
     private func makeOptions() throws -> ImportOptions {
-        let login = common.login
+        let (login, from) = (common.login, try from.map(SourceURL.init))
         var options = ImportOptions(
             source: try from.map(source.endpoint),
             target: Endpoint(

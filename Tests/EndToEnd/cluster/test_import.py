@@ -68,6 +68,41 @@ def test_exchanging_the_sides_is_the_way_back(start, targets, kind):
     assert_same(digest(*targets), digest(old), ignore=NOT_IN_REDIS)
 
 
+def test_the_way_back_is_refused_while_the_import_runs(start, redis):
+    target = start()
+    run(redis, "SET precious 1")
+    with following(target, redis) as tool:
+        tool.wait_until_caught_up()
+        assert "another import" in run_import(redis, target, "--follow", "--replace", status=1)
+        tool.finish()
+    assert run(redis, "GET precious") == run(target, "GET precious") == [b"1"]
+
+
+def test_the_ttls_of_fields_that_cross_cores_reach_redis(start):
+    source, target = start(cores=2), start(binary=peers.redis8())
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        run(source, "HSETEX hash EX 1000 FIELDS 1 field 1", *(f"COPY hash copy{number}" for number in range(8)), "RENAME copy0 renamed")
+        tool.finish()
+    assert_same(digest(source), digest(target))
+
+
+def test_a_target_that_somebody_has_flushed_is_no_success(start, redis):
+    target = start()
+    run(redis, "DEBUG POPULATE 100")
+    with following(target, redis) as tool:
+        tool.wait_until_caught_up()
+        run(target, "FLUSHALL")
+        tool.process.terminate()
+        assert "has another client written to it" in tool.end(1)
+
+
+def test_a_slot_that_stays_half_moved_is_named(start, targets):
+    targets[1].run("CLUSTER", "SETSLOT", 7, "IMPORTING", targets[0].id)
+    targets[0].run("CLUSTER", "SETSLOT", 7, "MIGRATING", targets[1].id)
+    assert "gave up after 1 s: slot 7 of the source is half moved" in run_import(start(), targets[0], "--timeout", 1, status=1)
+
+
 @pytest.mark.parametrize("lines", [
     "MSET a 1 b 2 c 3; DEL a b; UNLINK c old; SET d 1",
     "MULTI; INCR a; INCR b; RPUSH c x y; EXEC; LPOP c",
@@ -126,12 +161,12 @@ def test_the_plan_names_what_stands_in_the_way_and_changes_nothing(start):
 
 
 def test_one_database_of_several_becomes_database_0(redis, targets):
-    run(redis, "SET other 1", "SELECT 2", "SET a 1", "RPUSH list x")
+    run(redis, "SET other 1", "SELECT 2", "SET a 1", "RPUSH list x", "DEBUG POPULATE 20000")
     with following(targets[0], redis, "--database", 2, "--verify", "all") as tool:
         tool.wait_until_caught_up()
         run(redis, "SET more 1", "MOVE other 2", "SELECT 2", "RPUSH list y", "MOVE a 3")
         assert tool.finish()["left_out"] == 2
-    assert {key for _, key in digest(*targets)} == {b"list", b"other"}
+    assert {key for _, key in digest(*targets)} == {b"list", b"other", *(b"key:%d" % number for number in range(20000))}
 
 
 def test_a_source_that_denies_psync_is_scanned(redis, targets):

@@ -51,6 +51,26 @@ def test_keys_flags_and_ttls_arrive_and_nothing_is_overwritten(start, sources):
     assert '"newer" has another value' in admin(*arguments(target, sources, "--dry-run", "--verify", "all"), status=1)
 
 
+def test_a_slow_import_does_not_hold_up_the_source(start, sources):
+    """The listing is larger than the sockets' buffers. memcached keeps a lock while it cannot send it."""
+    target, keys = start(), [f"page:{number}" for number in range(150_000)]
+    store(sources[0], keys, value="x")
+    with admin_running(*arguments(target, sources, "--rate", 0.01)), Client(target) as client:
+        wait_for(lambda: client.run("DBSIZE"), "nothing is copied", seconds=60)
+        wait_for(lambda: "STAT lru_crawler_running 0" in say(sources[0], "stats"), "the listing is still under way")
+        assert len(say(sources[0], *(f"mg {key}" for key in keys[::50]))) == 3000
+
+
+def test_a_server_that_restarts_is_no_success(start, sources):
+    target = start()
+    store(sources[0], range(3000), value="x" * 1000)
+    with admin_running(*arguments(target, sources, "--rate", 0.2)) as tool, Client(target) as client:
+        wait_for(lambda: client.run("DBSIZE"), "nothing is copied")
+        sources[0].kill()
+        sources[0].start()
+        assert tool.wait(60) == 1 and "has restarted" in tool.stdout.read()
+
+
 def test_max_ttl_bounds_the_life_of_every_key(start, sources):
     target = with_port(start)
     for key, seconds in {"none": 0, "long": 5000, "short": 300}.items():

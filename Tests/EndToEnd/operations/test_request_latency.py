@@ -25,7 +25,7 @@ def percentiles(node):
 
 
 def samples(node):
-    return int(node.info("requests")["request_latency_samples"])
+    return int(node.info("requests")["request_latency_count"])
 
 
 def reset(node):
@@ -102,7 +102,7 @@ def test_info_and_metrics_show_the_samples(start):
     with node.connect() as client:
         wait_for(has_samples, "no requests are sampled", seconds=60, every=0)
         assert b"request_latency" not in client.ask("INFO")
-    assert "request_latency_samples" in node.info("all").keys() & node.info("everything").keys()
+    assert "request_latency_count" in node.info("all").keys() & node.info("everything").keys()
     shown = percentiles(node)
     assert list(shown) == ["p50", "p99", "p99.9"] and 0 < shown["p50"] <= shown["p99"] <= shown["p99.9"]
 

@@ -5,6 +5,7 @@ import hashlib
 import pytest
 
 from support.cluster import Cluster, admin, eventually
+from support.freezing import frozen
 from support.proxy import Proxy
 from support.resharding import fill
 from support.resp import encode, parse, words
@@ -128,6 +129,35 @@ def test_a_user_without_script_load_keeps_its_scripts(nodes):
         check_counting(client, "key", is_transaction=True)
 
 
+@pytest.mark.parametrize("is_transaction", [False, True])
+def test_a_user_that_may_only_call_scripts_finds_them_on_every_node(proxy, nodes, is_transaction):
+    for node in nodes:
+        node.run("ACL", "SETUSER", "caller", "on", ">secret", "~*", "+@all", "-@scripting", "+evalsha")
+    assert proxy.ask("EVAL", COUNT, 1, "first") == 1
+    with proxy.connect() as client:
+        assert client.ask("AUTH", "caller", "secret") == b"OK"
+        check_counting(client, "key", is_transaction)
+
+
+LIBRARY = "#!lua name=shop\nredis.register_function('version', function() return %d end)"
+
+
+@pytest.mark.parametrize(("command", "reply"), [
+    (("DBSIZE",), 300), (("FLUSHALL",), b"OK"), (("FUNCTION", "LOAD", "REPLACE", LIBRARY % 2), b"shop")], ids=["DBSIZE", "FLUSHALL", "FUNCTION"])
+def test_a_command_for_all_primaries_reaches_one_that_the_proxy_has_not_seen_yet(cluster, command, reply):
+    [first] = cluster.start(1)
+    fill(cluster.form(primaries=1).nodes, 300)
+    first.run("FUNCTION", "LOAD", LIBRARY % 1)
+    with Proxy("--cluster", first) as proxy, proxy.connect() as client:
+        assert client.ask("DBSIZE") == 300
+        with frozen(proxy):
+            admin("add", new := cluster.add(), first, "--yes")
+            client.send(encode(*command))
+        assert parse(client.read()) == reply
+    assert (new.run("DBSIZE") == 0) == (command[0] == "FLUSHALL")
+    assert new.run("FCALL", "version", 1, next(new.keys())) == (2 if command[0] == "FUNCTION" else 1)
+
+
 def test_a_digest_may_follow_its_text_in_one_pipeline(proxy):
     calls = [("EVAL", COUNT, 1, "first"), *(("EVALSHA", digest(COUNT), 1, number) for number in range(20))]
     with proxy.connect() as client:
@@ -148,7 +178,7 @@ def test_a_function_runs_on_a_node_that_joins_later(cluster):
 def test_after_a_refused_select_no_command_reaches_database_0(proxy, way_back):
     assert proxy.ask("RPUSH", "jobs", "mail") == 1
     lines = ["FLUSHDB", "FLUSHALL", "LPOP jobs", "LLEN jobs", "DEL jobs other", "SET other 1", "KEYS *", "SCAN 0", "DBSIZE",
-             "BLPOP jobs 0", "EVAL \"return redis.call('DEL', 'jobs')\" 1 jobs", "WATCH jobs", "MULTI", "DEL jobs"]
+             "BLPOP jobs 0", "EVAL \"return redis.call('DEL', 'jobs')\" 1 jobs", "WATCH jobs"]
     with proxy.connect() as client:
         # One pipeline: a client need not wait for the reply to SELECT.
         refusal, *replies = client.pipeline([("SELECT", 1), *map(words, lines)])
@@ -156,6 +186,7 @@ def test_after_a_refused_select_no_command_reaches_database_0(proxy, way_back):
         for line, reply in zip(lines, replies, strict=True):
             assert reply.startswith(b"-NOSELECT") and b"--continue-after-select" in reply, line
         assert [client.line(line) for line in ("PING", "ECHO a", "CLIENT SETNAME cache")] == [b"+PONG\r\n", b"$1\r\na\r\n", b"+OK\r\n"]
+        assert client.pipeline([("MULTI",), ("SELECT", 0), ("DEL", "jobs"), ("EXEC",)])[-1].startswith(b"-EXECABORT")
         assert client.ask("PUBLISH", "news", "no database") == 0
         assert client.ask("HELLO", 2)[0] == b"server"
         assert "NOSELECT" not in client.ask("AUTH", "nobody", "wrong")
@@ -184,6 +215,7 @@ def test_with_the_option_and_on_a_node_a_connection_goes_on_after_select(nodes):
     "CLIENT REPLY OFF; CLIENT REPLY SKIP; SET a 1; SET b 2; RESET",
     "CLIENT REPLY OFF; MULTI; INCR a; INCR a; EXEC; CLIENT REPLY ON",
     "CLIENT REPLY MAYBE; SET a 1",
+    "CLIENT REPLY SKIP; RESET; SET a 1",
 ])
 def test_client_reply_as_on_redis(proxy, oracle, lines):
     def replies(server):

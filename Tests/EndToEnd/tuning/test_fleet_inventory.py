@@ -118,8 +118,8 @@ def test_the_timeouts_and_rates_that_the_tool_takes_are_valid(seconds, rate):
     assert problems({"coronet_timeout_seconds": seconds, "coronet_rebalance_rate": rate}, DEFAULTS) == []
 
 
-@pytest.mark.parametrize(("placement", "of_create", "of_rebalance"), [("", "ring", None), ("ring",) * 3, ("ranges",) * 3])
-def test_the_placement_reaches_create_and_reaches_rebalance_only_when_it_is_set(placement, of_create, of_rebalance):
+@pytest.mark.parametrize(("placement", "of_create"), [("", "ring"), ("ring", "ring"), ("ranges", "ranges")])
+def test_the_placement_reaches_create_and_never_reshuffles_a_growing_cluster(placement, of_create):
     def find(tasks, name):
         return next((found for task in tasks if (found := task if task["name"] == name else find(task.get("block", []), name))), None)
 
@@ -132,7 +132,7 @@ def test_the_placement_reaches_create_and_reaches_rebalance_only_when_it_is_set(
     assert problems(given, DEFAULTS) == []
     tasks = yaml.safe_load((ROLE / "tasks/complete.yml").read_text())
     assert option(tasks[0]["vars"]["coronet_create"]) == of_create
-    assert option(find(tasks, "Rebalance the slots")["ansible.builtin.command"]["argv"]) == of_rebalance
+    assert option(find(tasks, "Rebalance the slots")["ansible.builtin.command"]["argv"]) is None
 
 
 def test_the_reference_lists_every_variable():

@@ -11,7 +11,7 @@ extension InfoText {
         if !report.facts.corePorts.isEmpty {
             field("core_ports", report.facts.corePorts.map(String.init).joined(separator: ","))
         }
-        field("keys", report.cores.reduce(0) { $0 + $1.databases.reduce(0) { $0 + $1.keys } })
+        field("keys", report.databases.reduce(0) { $0 + $1.keys })
         field("shard_bytes", report.sum(\.usedBytes))
         field("shard_bytes_committed", report.sum(\.committedBytes))
         field("shard_bytes_bookkeeping", report.sum(\.bookkeepingBytes))

@@ -5,16 +5,15 @@ import Service
 
 extension InfoText {
     mutating func writeStats() {
-        let rates = report.cores.map(\.rates)
         field("total_connections_received", report.sum(\.counters.connectionsAccepted))
         field("total_commands_processed", report.sum(\.counters.commands))
-        field("instantaneous_ops_per_sec", Int(rates.reduce(0) { $0 + $1.commands }.rounded()))
+        field("instantaneous_ops_per_sec", Int(report.sum(\.rates.commands).rounded()))
         field("total_net_input_bytes", report.sum(\.counters.bytesReceived))
         field("total_net_output_bytes", report.sum(\.counters.bytesSent))
         field("total_net_repl_input_bytes", report.features.replicationTraffic.input)
         field("total_net_repl_output_bytes", report.features.replicationTraffic.output)
-        field("instantaneous_input_kbps", FixedText.decimals(rates.reduce(0) { $0 + $1.input } / 1024, 2))
-        field("instantaneous_output_kbps", FixedText.decimals(rates.reduce(0) { $0 + $1.output } / 1024, 2))
+        field("instantaneous_input_kbps", FixedText.decimals(report.sum(\.rates.input) / 1024, 2))
+        field("instantaneous_output_kbps", FixedText.decimals(report.sum(\.rates.output) / 1024, 2))
         field(
             "instantaneous_input_repl_kbps",
             FixedText.decimals(report.features.replicationBytesPerSecond.input / 1024, 2))
@@ -39,8 +38,8 @@ extension InfoText {
         field("evicted_clients", report.sum(\.counters.clientsEvicted))
         field("evicted_scripts", report.features.evictedScripts)
         // Each core times it; whoever saw most of it saw it best.
-        field("total_eviction_exceeded_time", report.cores.map(\.exceededMillis).max() ?? 0)
-        field("current_eviction_exceeded_time", report.cores.map(\.exceededMillisNow).max() ?? 0)
+        field("total_eviction_exceeded_time", report.largest(\.exceededMillis))
+        field("current_eviction_exceeded_time", report.largest(\.exceededMillisNow))
         field("keyspace_hits", report.sum(\.hits))
         field("keyspace_misses", report.sum(\.misses))
         field("pubsub_channels", report.features.subscribedNames.channels)
@@ -62,7 +61,7 @@ extension InfoText {
             "client_query_buffer_limit_disconnections", report.sum(\.counters.queryBufferLimitDisconnections))
         field("client_output_buffer_limit_disconnections", report.sum(\.counters.outputLimitDisconnections))
         zeros("reply_buffer_shrinks", "reply_buffer_expands")
-        writeEventLoop(commandCycles: report.cores.reduce(0) { $0 &+ $1.commandCycles })
+        writeEventLoop(commandCycles: report.sum(\.commandCycles))
         field("acl_access_denied_auth", report.facts.denials[.auth] ?? 0)
         field("acl_access_denied_cmd", report.facts.denials[.command] ?? 0)
         field("acl_access_denied_key", report.facts.denials[.key] ?? 0)
@@ -89,8 +88,8 @@ extension InfoText {
         field("active_defrag_misses", left + report.sum(\.compaction.segmentsLeft))
         field("active_defrag_key_hits", keys)
         field("active_defrag_key_misses", left)
-        field("total_active_defrag_time", report.cores.map(\.compactionMillis).max() ?? 0)
-        field("current_active_defrag_time", report.cores.map(\.compactionMillisNow).max() ?? 0)
+        field("total_active_defrag_time", report.largest(\.compactionMillis))
+        field("current_active_defrag_time", report.largest(\.compactionMillisNow))
     }
 
     mutating func writeCommands() {
@@ -109,7 +108,7 @@ extension InfoText {
 
     mutating func writeRequests() {
         let histogram = report.requests.histogram
-        field("request_latency_samples", histogram.total)
+        field("request_latency_count", histogram.total)
         guard !histogram.isEmpty else { return }
         let values = [50, 99, 99.9].map {
             "p\(FixedText.shortest($0))=\(FixedText.decimals(histogram.micros(atPercentile: $0), 3))"

@@ -1,27 +1,32 @@
 import Hooks
 import Service
+import Wire
 
 /// Writes INFO: a pure function of a report. Redis's fields stand in Redis's order, since tools read them by place as
 /// well as by name; what does not exist here (modules, forks) shows the value of a Redis without it.
-package struct InfoText {
+package struct InfoText: ~Copyable {
     let report: NodeReport
-    private(set) var text = ""
+    private var buffer = ByteBuffer()
 
-    init(_ report: NodeReport) { self.report = report }
+    init(_ report: NodeReport) {
+        self.report = report
+        buffer.reserve(8192)
+    }
 
     package static func write(_ sections: [InfoSection], of report: NodeReport) -> String {
         var info = InfoText(report)
         for section in sections where section != .regions || !report.features.regions.isEmpty {
             info.write(section)
         }
-        return info.text
+        return info.buffer.bytes.text
     }
 
     private mutating func write(_ section: InfoSection) {
         let keyGroups = section == .keygroups ? report.features.keyGroups() : InfoLines()
         if section == .keygroups, keyGroups.isEmpty { return }
-        if !text.isEmpty { text += "\r\n" }
-        text += "# \(section.title)\r\n"
+        buffer.append(buffer.isEmpty ? "# " : "\r\n# " as StaticString)
+        add(section.title)
+        buffer.append("\r\n" as StaticString)
         switch section {
         case .server: writeServer()
         case .clients: writeClients()
@@ -48,11 +53,22 @@ package struct InfoText {
     }
 
     mutating func field(_ name: String, _ value: some CustomStringConvertible) {
-        text += name
-        text += ":"
-        text += value.description
-        text += "\r\n"
+        add(name)
+        buffer.append(UInt8(ascii: ":"))
+        add(value.description)
+        buffer.append("\r\n" as StaticString)
     }
+
+    /// Most fields are integers, and need no string.
+    mutating func field(_ name: String, _ value: some FixedWidthInteger) {
+        guard let number = Int64(exactly: value) else { return field(name, value.description) }
+        add(name)
+        buffer.append(UInt8(ascii: ":"))
+        Decimal.append(number, to: &buffer)
+        buffer.append("\r\n" as StaticString)
+    }
+
+    private mutating func add(_ text: String) { buffer.append(text) }
 
     /// Fields of features that are not there.
     mutating func zeros(_ names: String...) { for name in names { field(name, 0) } }

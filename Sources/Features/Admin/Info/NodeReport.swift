@@ -38,14 +38,20 @@ package struct NodeReport: Sendable {
     package var facts: Facts
     package var features = FeatureInfo()
 
-    /// The sum over all cores.
-    func sum<Number: AdditiveArithmetic>(_ path: KeyPath<CoreReport, Number>) -> Number {
-        cores.reduce(.zero) { $0 + $1[keyPath: path] }
+    /// The sum over all cores. Inlined, so that it copies no report: INFO has a hundred such sums.
+    @inline(__always)
+    func sum<Number: AdditiveArithmetic>(_ value: (CoreReport) -> Number) -> Number {
+        var sum = Number.zero
+        for index in cores.indices { sum += value(cores[index]) }
+        return sum
     }
 
     /// That of the core where it is largest.
-    func largest<Number: Comparable & AdditiveArithmetic>(_ path: KeyPath<CoreReport, Number>) -> Number {
-        cores.map { $0[keyPath: path] }.max() ?? .zero
+    @inline(__always)
+    func largest<Number: Comparable & AdditiveArithmetic>(_ value: (CoreReport) -> Number) -> Number {
+        var largest = Number.zero
+        for index in cores.indices { largest = max(largest, value(cores[index])) }
+        return largest
     }
 
     /// `used_memory`: everything in the shards, and the connections with their buffers. Not in it: the program, the
@@ -98,7 +104,9 @@ package struct NodeReport: Sendable {
 
     var errors: [(code: String, count: UInt64)] {
         var sums: [String: UInt64] = [:]
-        for core in cores { sums.merge(core.errors, uniquingKeysWith: +) }
+        for core in cores.indices where !cores[core].errors.isEmpty {
+            sums.merge(cores[core].errors, uniquingKeysWith: +)
+        }
         let others = sums.keys.filter { !ErrorCodes.builtIn.contains($0) }.sorted()
         for code in others.dropFirst(ErrorCodes.othersMax) { sums[code] = nil }
         return sums.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
@@ -115,14 +123,20 @@ package struct NodeReport: Sendable {
     var keyspace: [Database] { databases(of: endpoint.map { [cores[$0.index]] } ?? cores) }
 
     private func databases(of cores: [CoreReport]) -> [Database] {
-        (0..<(cores.first?.databases.count ?? 0)).compactMap { number in
-            let shares = cores.map { $0.databases[number] }
-            let keys = shares.reduce(0) { $0 + $1.keys }
-            let expiring = shares.reduce(0) { $0 + $1.expiring }
-            let millis = shares.reduce(Int128(0)) { $0 + $1.millisLeft }
-            let mean = expiring == 0 ? 0 : Int64(clamping: millis / Int128(expiring))
-            return keys == 0
-                ? nil : (number, keys, expiring, mean, shares.reduce(0) { $0 + $1.withFieldDeadlines })
+        var sums: [CoreReport.Database] = []
+        for core in cores.indices {
+            let shares = cores[core].databases
+            if sums.isEmpty { sums = Array(repeating: CoreReport.Database(), count: shares.count) }
+            for number in shares.indices where shares[number].keys > 0 {
+                sums[number].keys += shares[number].keys
+                sums[number].expiring += shares[number].expiring
+                sums[number].withFieldDeadlines += shares[number].withFieldDeadlines
+                sums[number].millisLeft += shares[number].millisLeft
+            }
+        }
+        return sums.enumerated().filter { $1.keys > 0 }.map { number, sum in
+            let mean = sum.expiring == 0 ? 0 : Int64(clamping: sum.millisLeft / Int128(sum.expiring))
+            return (number, sum.keys, sum.expiring, mean, sum.withFieldDeadlines)
         }
     }
 }

@@ -15,13 +15,6 @@ import Wire
 /// An idle connection owns no buffers: the reply buffer is lent from the core's pool while there is something to
 /// say, and the query buffer exists only while a request is incomplete or has to wait.
 struct Connection: ~Copyable {
-    enum AfterExec: Comparable {
-        case stays
-        case closesAfterReply
-        /// Its client has gone.
-        case closes
-    }
-
     var socket: SocketID
     /// Of the socket, to ask the kernel for its addresses.
     var descriptor: Int32
@@ -36,14 +29,10 @@ struct Connection: ~Copyable {
     var awaitedCore: CoreID?
     /// Why it is `blocked`; nil while it is not.
     var wait: WaitReason?
-    /// What becomes of it when its transaction has run, which nothing may interrupt.
-    var afterExec = AfterExec.stays
     /// Seconds since 1970.
     var createdAt: UInt32
     /// Since when the output stands above the soft limit, in seconds since 1970; 0 if it does not.
     var softLimitSince: UInt32 = 0
-    /// Wraps around.
-    var receivedBytes: UInt32 = 0
     /// Milliseconds since 1970.
     var lastActiveAt: Int64
 
@@ -103,6 +92,12 @@ struct Connection: ~Copyable {
     var awaitsLargeArgument: Bool {
         parser.awaitedLength >= BulkInput.bytesMin && !carry.isEmpty
             && flags.isDisjoint(with: [.refusing, .executing, .peerClosed, .tls])
+    }
+
+    /// What becomes of it when its transaction has run, which nothing may interrupt.
+    var afterExec: Transaction.Ending {
+        get { transaction?.ending ?? .stays }
+        set { transaction?.ending = newValue }
     }
 
     var dropsOutput: Bool { flags.contains(.dropsOutput) }

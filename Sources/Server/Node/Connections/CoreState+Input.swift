@@ -14,7 +14,6 @@ extension CoreState {
         else { return false }
         pacing.noteReceived(from: socket)
         connections[index].lastActiveAt = now.rawValue
-        connections[index].receivedBytes &+= UInt32(truncatingIfNeeded: bytes)
         statistics.counters.bytesReceived &+= UInt64(bytes)
         statistics.counters.receives &+= 1
         return true

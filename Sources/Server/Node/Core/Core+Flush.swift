@@ -21,9 +21,11 @@ extension Core where Ring: ~Copyable {
         // No client may see an effect of this turn before its fence.
         if state.office.needsFence { wakePeers() }
         let hasSamples = !state.sampler.samples.isEmpty
-        if hasSamples { state.advanceSamples() }
+        if hasSamples { state.sampler.advance(state.connections) }
         for index in state.flushList.indices { flush(state.flushList[index]) }
-        if hasSamples { state.finishSamples(at: ring.now()) }
+        if hasSamples {
+            state.sampler.finish(state.connections, at: ring.now(), into: &state.statistics.requests)
+        }
         state.flushList.removeAll(keepingCapacity: true)
         closeAsked()
         if !state.links.queued.isEmpty { flushLinks() }

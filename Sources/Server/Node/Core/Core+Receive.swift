@@ -46,11 +46,15 @@ extension Core where Ring: ~Copyable {
             return
         }
         if state.connections[index].flags.contains(.mayMigrate), migrate(at: event) { return }
+        if !state.sampler.samples.isEmpty, !state.connections[index].carry.isEmpty {
+            state.sampler.noteLater(byteCount: Int(event.count), of: event.socket)
+        }
         state.sampler.receivesLeft &-= 1
         if state.sampler.receivesLeft == 0 {
             let time = ring.now()
-            state.beginSample(
-                of: index, ring.bytes(of: event.buffer, count: Int(event.count)), at: time)
+            state.sampler.begin(
+                of: state.connections[index], ring.bytes(of: event.buffer, count: Int(event.count)),
+                inTurnOf: state.instant, at: time)
         }
         if state.connections[index].flags.contains(.memcached) {
             return receiveMemcached(event)

@@ -18,7 +18,7 @@ extension Core where Ring: ~Copyable {
     mutating func turn() {
         if !state.lending.isHome {
             guard waitForShard() else { return }
-        } else if state.reports.wasAsked {
+        } else if state.control.reports.wasAsked {
             sleepBehindReport()
         } else if state.tuning.slowTurnNanos == 0 {
             ring.turn(until: state.deadlineOfSleep(), into: &events)

@@ -107,7 +107,6 @@ struct CoreState: ~Copyable {
     var exclusive = ExclusiveState()
     var lending = LendingState()
     var control = ControlState()
-    var reports = ReportState()
     var sampler = RequestSampler()
     var pause = PauseState() { didSet { active.insert(.pause) } }
     var snapshots: Snapshots

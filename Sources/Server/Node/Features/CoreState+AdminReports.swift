@@ -55,6 +55,44 @@ extension CoreState {
         }
     }
 
+    /// A `KeyListing`. For a Memcached client it stays the next request until its last page has come, so a client that does not read
+    /// holds it up like any other request.
+    private mutating func listKeys(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        let client = connections[index].memcached
+        guard let listing = client?.listing ?? KeyListing(call.arguments),
+            client != nil || call.arguments.count == 4
+        else {
+            connections[index].reply.error("ERR syntax error" as StaticString)
+            return .goOn
+        }
+        if let resumed = client?.listing, resumed.cursor == 0 || resumed.keysLeft == 0 {
+            client?.listing = nil
+            connections[index].reply.bulk(KeyListing.end)
+            return .goOn
+        }
+        let (socket, cores) = (connections[index].socket, UInt64(coreCount))
+        let (visibility, tracksIdleTime) = (visibility(to: socket), !call.flags.contains(.tracksFrequency))
+        let (core, waiting) = (listing.cursor % cores, awaitCores(index))
+        collect(on: [CoreID(Int(core))], for: waiting) { state in
+            listing.page(
+                of: state.shard, from: listing.cursor / cores, tracksIdleTime: tracksIdleTime, at: state.now
+            ) {
+                visibility.reveals($0, in: 0)
+            }
+        } then: { state, pages in
+            let (lines, cursor) = pages[0]
+            let next = cursor != 0 ? cursor * cores + core : (core + 1) % cores
+            var text = Array("\(next)\n".utf8) + lines
+            if state.isCurrent(socket), let client = state.connections[socket.index].memcached {
+                var listing = listing
+                listing.advance(over: lines, to: next)
+                (client.listing, text) = (listing, lines)
+            }
+            state.answer(waiting) { $1.bulk(text.span.raw) }
+        }
+        return client == nil ? .stopAfter : .stopBefore
+    }
+
     /// For the metrics thread. On the first core, at most once a millisecond.
     mutating func reportIfAsked() {
         guard node.admin.metrics.isWanted.load(ordering: .acquiring) else { return }
@@ -103,7 +141,7 @@ extension CoreState {
             return stopUntilAnswered(index)
         }
         let stamp = (statistics.counters.turns, statistics.counters.messagesSent)
-        if reports.question.map({ $0.needs != needs || $0.stamp != stamp }) ?? true {
+        if control.reports.question.map({ $0.needs != needs || $0.stamp != stamp }) ?? true {
             let known = cores.map { ReportNeeds.allCores.isSuperset(of: needs) ? sleeperAnswer(of: $0) : nil }
             let asked = zip(cores, known).filter { $0 != id && $1 == nil }.map(\.0)
             let complete: @Sendable (inout CoreState, [CoreAnswer]) -> [CoreAnswer] = { state, answers in
@@ -117,19 +155,17 @@ extension CoreState {
                     write(state.nodeReport(answers[0], for: sections), &reply)
                 }
             }
-            let question = ReportState.OpenQuestion(needs: needs, stamp: stamp)
-            reports.question = question
+            let number = control.reports.open(needs: needs, stamp: stamp)
             collect(on: asked) { state in
-                state.reports.wasAsked = needs.isSubset(of: .allCores)
+                state.control.reports.wasAsked = needs.isSubset(of: .allCores)
                 return state.coreAnswer(needs: needs)
             } then: { state, answers in
-                if state.reports.question === question { state.reports.question = nil }
                 let all = complete(&state, answers)
-                for reader in question.readers { reader(&state, all) }
+                for reader in state.control.reports.close(number) { reader(&state, all) }
             }
         }
         let client = awaitReport(index)
-        reports.question?.readers.append { state, answers in
+        control.reports.addReader { state, answers in
             state.answer(client) { write($0.nodeReport(answers, for: sections), &$1) }
         }
         return .goOn
@@ -148,7 +184,7 @@ extension CoreState {
 
     mutating func coreAnswer(needs: ReportNeeds) -> CoreAnswer {
         if needs.contains(.allCores),
-            instant >= reports.nextClientCount || connectionCount <= ReportState.connectionsCountedMax
+            instant >= control.reports.nextClientCount || connectionCount <= ReportState.connectionsCountedMax
         {
             countClients()
         }
@@ -185,7 +221,7 @@ extension CoreState {
         report.clientsTimed = blocking.timed.count + caching.leaseWaitCount
         report.clientsTimed += aof.timedWaitCount
         report.clientsTimed += replication.waitingClients.timed
-        let counts = reports.clients
+        let counts = control.reports.clients
         (report.inputBufferMax, report.outputBufferMax) = (counts.inputBufferMax, counts.outputBufferMax)
         (report.monitors, report.replicas, report.subscribers) = (
             counts.monitors, counts.replicas, counts.subscribers
@@ -208,8 +244,8 @@ extension CoreState {
             counts.watching.keys += watched(index).count
             if connections[index].isPaused { counts.paused += 1 }
         }
-        reports.clients = counts
-        reports.nextClientCount = instant.advanced(
+        control.reports.clients = counts
+        control.reports.nextClientCount = instant.advanced(
             byNanoseconds: UInt64(connectionCount) * ReportState.reuseNanosPerConnection)
     }
 

@@ -59,6 +59,7 @@ struct ControlState {
     var clients: [UInt64: Client] = [:]
     var clientCount: UInt64 = 0
     var change = NodeChange()
+    var reports = ReportState()
 }
 
 // Asking cores: one by `tell`, all by `collect`, or all at one point of the order of writes by `beginStepOnAllShards`. The other

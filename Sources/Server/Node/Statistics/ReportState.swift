@@ -49,16 +49,7 @@ struct ReportState {
         var watching = (clients: 0, keys: 0)
     }
 
-    /// A question to other cores that has not left yet, and which further reports can share.
-    final class OpenQuestion: @unchecked Sendable {
-        let needs: ReportNeeds
-        /// The core's counts of turns and of messages sent, when it was asked.
-        let stamp: (UInt64, UInt64)
-        /// Only the asking core touches them.
-        var readers: [(inout CoreState, [CoreAnswer]) -> Void] = []
-
-        init(needs: ReportNeeds, stamp: (UInt64, UInt64)) { (self.needs, self.stamp) = (needs, stamp) }
-    }
+    typealias Reader = (inout CoreState, [CoreAnswer]) -> Void
 
     /// So many connections are counted for every report. With more, a count is reused for this long for each of them.
     static var connectionsCountedMax: Int { 128 }
@@ -66,16 +57,33 @@ struct ReportState {
 
     var clients = ClientCounts()
     var nextClientCount = Instant.past
-    var question: OpenQuestion?
+    /// The latest question to other cores, which further reports share until it leaves. `stamp` has the core's counts of turns and of
+    /// messages sent when it was asked.
+    private(set) var question: (needs: ReportNeeds, stamp: (UInt64, UInt64))?
+    private var questionCount = 0
+    /// Those who wait for the answers, by the question's number. Each has a place in its connection's `ReplyOrder`.
+    private var readers: [Int: [Reader]] = [:]
     /// Another core has asked in this turn, so this one leaves a `SleeperReport`.
     var wasAsked = false
+
+    mutating func open(needs: ReportNeeds, stamp: (UInt64, UInt64)) -> Int {
+        (question, questionCount) = ((needs, stamp), questionCount + 1)
+        return questionCount
+    }
+
+    mutating func addReader(_ reader: @escaping Reader) { readers[questionCount, default: []].append(reader) }
+
+    mutating func close(_ number: Int) -> [Reader] {
+        if number == questionCount { question = nil }
+        return readers.removeValue(forKey: number) ?? []
+    }
 }
 
 extension Core where Ring: ~Copyable {
     /// Takes the place of a turn's sleep after the core has answered for a report.
     @inline(never)
     mutating func sleepBehindReport() {
-        state.reports.wasAsked = false
+        state.control.reports.wasAsked = false
         guard state.tuning.slowTurnNanos == 0 else { return enterKernelTimed() }
         let (deadline, shown) = (state.deadlineOfSleep(), state.node.sleeperReports[state.id.index])
         // What the first core says of the journal changes with the other cores' writes.

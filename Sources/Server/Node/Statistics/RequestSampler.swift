@@ -18,18 +18,23 @@ struct RequestSampler {
 
         let client: SocketID
         let arrival: Instant
+        /// With those of the receives that were not sampled.
         let requestCount: Int
-        /// The connection's `receivedBytes` behind them.
-        let end: UInt32
+        /// Bytes that have come behind them, and had to wait too.
+        var laterBytes = 0
         var stage = Stage.queued
     }
 
-    /// One receive in so many is sampled, on average. A sample costs a system call.
-    static var interval: UInt64 { 32 }
+    /// A sample costs a system call. So `interval` grows up to this while samples come closer than `gapNanos`, and shrinks when they are rarer.
+    private static var intervalMax: UInt64 { 64 }
+    private static var gapNanos: UInt64 { 10_000_000 }
     /// While so many are under way, no more begin.
     static var samplesMax: Int { 1024 }
 
-    var receivesLeft = interval
+    var receivesLeft: UInt64 = 1
+    /// One receive in so many is sampled, on average.
+    private var interval: UInt64 = 1
+    private var lastSampleAt = Instant.past
     var samples: [Sample] = []
     /// Of the previous turn.
     var turn = (began: Instant.past, cycles: UInt64(0))
@@ -37,7 +42,16 @@ struct RequestSampler {
 
     init() { samples.reserveCapacity(16) }
 
-    mutating func random() -> UInt64 {
+    /// Chooses the next receive to sample. Returns how many receives the present one stands for.
+    private mutating func drawNext(at time: Instant) -> Int {
+        let (weight, gap) = (interval, time.nanoseconds(since: exchange(&lastSampleAt, with: time)))
+        if gap < Self.gapNanos { interval = min(interval + 1, Self.intervalMax) }
+        if gap >= 2 * Self.gapNanos { interval = max(1, interval * Self.gapNanos / gap) }
+        receivesLeft = 1 + random() % (2 * interval - 1)
+        return Int(weight)
+    }
+
+    private mutating func random() -> UInt64 {
         randomState = randomState &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
         return randomState >> 24
     }
@@ -53,89 +67,95 @@ struct RequestSampler {
         }
         return 1 + later * bytes.byteCount / max(1, looked)
     }
-}
 
-extension CoreState {
+    // MARK: A sample's way
+
     /// - Parameter realTime: `instant` is when the turn began, and this is now.
     @inline(never)
-    mutating func beginSample(of index: ConnectionIndex, _ bytes: RawSpan, at realTime: Instant) {
-        sampler.receivesLeft = 1 + sampler.random() % (2 * RequestSampler.interval - 1)
-        guard sampler.samples.count < RequestSampler.samplesMax,
-            connections[index].flags.isDisjoint(with: .replicationLink)
-        else { return }
-        let turnNanos = UInt64(Cycles.micros(sampler.turn.cycles) * 1000)
+    mutating func begin(
+        of connection: borrowing Connection, _ bytes: RawSpan, inTurnOf instant: Instant, at realTime: Instant
+    ) {
+        let weight = drawNext(at: instant)
+        guard samples.count < Self.samplesMax, connection.flags.isDisjoint(with: .replicationLink) else {
+            return
+        }
+        let turnNanos = UInt64(Cycles.micros(turn.cycles) * 1000)
         let (sinceLast, passed) = (
-            instant.nanoseconds(since: sampler.turn.began), realTime.nanoseconds(since: instant)
+            instant.nanoseconds(since: turn.began), realTime.nanoseconds(since: instant)
         )
         let silence =
-            connections[index].flags.contains(.unixSocket)
-            ? nil : ArrivalTime.silenceNanos(of: connections[index].descriptor)
-        let count = RequestSampler.requestCount(in: bytes)
+            connection.flags.contains(.unixSocket) ? nil : ArrivalTime.silenceNanos(of: connection.descriptor)
+        let count = Self.requestCount(in: bytes)
         let waited = ArrivalTime.waitedNanos(
             turnNanos: turnNanos, gapNanos: sinceLast - min(sinceLast, turnNanos),
             silenceNanos: silence.map { $0 - min($0, passed) },
-            isLast: count == 1, random: sampler.random())
-        sampler.samples.append(
-            .init(
-                client: connections[index].socket,
-                arrival: Instant(nanoseconds: instant.nanoseconds - min(instant.nanoseconds, waited)),
-                requestCount: count, end: connections[index].receivedBytes))
+            isLast: count == 1, random: random())
+        let arrival = Instant(nanoseconds: instant.nanoseconds - min(instant.nanoseconds, waited))
+        samples.append(Sample(client: connection.socket, arrival: arrival, requestCount: count * weight))
+    }
+
+    /// More bytes have come for a connection whose query buffer is not empty.
+    @inline(never)
+    mutating func noteLater(byteCount: Int, of client: SocketID) {
+        for position in samples.indices where samples[position].client == client {
+            samples[position].laterBytes += byteCount
+        }
     }
 
     /// Before the turn's sends. Waits that a client has asked for, or causes by not reading, end a sample without a result.
     @inline(never)
-    mutating func advanceSamples() {
-        for position in sampler.samples.indices.reversed() {
-            let sample = sampler.samples[position]
-            if isCurrent(sample.client), let stage = nextStage(of: sample) {
-                sampler.samples[position].stage = stage
+    mutating func advance(_ connections: borrowing ConnectionTable) {
+        for position in samples.indices.reversed() {
+            let (sample, index) = (samples[position], samples[position].client.index)
+            if index.offset < connections.count, let stage = Self.nextStage(of: sample, connections[index]) {
+                samples[position].stage = stage
             } else {
-                removeSample(at: position)
+                remove(at: position)
             }
         }
     }
 
-    private func nextStage(of sample: RequestSampler.Sample) -> RequestSampler.Sample.Stage? {
-        let (index, flags) = (sample.client.index, connections[sample.client.index].flags)
-        guard !connections[index].waitsOpenEnded,
+    private static func nextStage(of sample: Sample, _ connection: borrowing Connection) -> Sample.Stage? {
+        let flags = connection.flags
+        guard connection.socket == sample.client, flags.contains(.open), !connection.waitsOpenEnded,
             flags.isDisjoint(with: [.throttled, .hasWaitingReads, .closing, .replicationLink])
         else { return nil }
         var stage = sample.stage
         if case .queued = stage {
-            let later = Int(connections[index].receivedBytes &- sample.end)
-            let isWaiting = flags.contains(anyOf: .waiting)
-            if isWaiting && connections[index].carry.count > later || flags.contains(.executing)
-                || connections[index].awaitsExec
+            let (carried, awaitsExec) = (connection.carry.count, connection.awaitsExec)
+            if flags.contains(anyOf: .waiting) && carried > sample.laterBytes || flags.contains(.executing)
+                || awaitsExec
             {
                 return .queued
             }
-            stage = .running(until: connections[index].order.nextTicket)
+            stage = .running(until: connection.order.nextTicket)
         }
-        if case .running(let ticket) = stage, !connections[index].order.isEmpty,
-            Int32(bitPattern: connections[index].order.headTicket &- ticket) < 0
+        if case .running(let ticket) = stage, !connection.order.isEmpty,
+            Int32(bitPattern: connection.order.headTicket &- ticket) < 0
         {
             return stage
         }
         // Without a reply it was a part of a request, or its client wants none.
-        return connections[index].reply.buffer.isEmpty ? nil : .answered(couldSend: !flags.contains(.sending))
+        return connection.reply.buffer.isEmpty ? nil : .answered(couldSend: !flags.contains(.sending))
     }
 
     /// After the turn's sends.
     @inline(never)
-    mutating func finishSamples(at realTime: Instant) {
-        for position in sampler.samples.indices.reversed() {
-            let sample = sampler.samples[position]
+    mutating func finish(
+        _ connections: borrowing ConnectionTable, at realTime: Instant, into latencies: inout RequestLatencies
+    ) {
+        for position in samples.indices.reversed() {
+            let sample = samples[position]
             guard case .answered(couldSend: true) = sample.stage,
                 connections[sample.client.index].flags.contains(.sending)
             else { continue }
-            statistics.requests.note(
-                nanos: realTime.nanoseconds(since: sample.arrival), requests: sample.requestCount)
-            removeSample(at: position)
+            latencies.note(nanos: realTime.nanoseconds(since: sample.arrival), requests: sample.requestCount)
+            remove(at: position)
         }
     }
 
-    private mutating func removeSample(at position: Int) {
-        sampler.samples.swapAt(position, sampler.samples.count - 1)
-        sampler.samples.removeLast()
+    private mutating func remove(at position: Int) {
+        samples.swapAt(position, samples.count - 1)
+        samples.removeLast()
     }
 }

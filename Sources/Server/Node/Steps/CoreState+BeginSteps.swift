@@ -147,8 +147,11 @@ extension CoreState {
         for part in step.parts { outbox.postInOrder(.step(.run(.first), step), to: part.core) }
     }
 
-    /// Whether a step's parts take the time of the fence that brings them.
-    func hasFenceTime(_ step: Step) -> Bool { step.parts.count > 1 && !step.isTimed && takesLocks(step) }
+    /// Whether a step's parts take the time of the fence that brings them. FLUSHALL and SWAPDB look at no deadline.
+    func hasFenceTime(_ step: Step) -> Bool {
+        if step.isWrite, case .everyShard = step.work.command?.route { return false }
+        return step.parts.count > 1 && !step.isTimed && takesLocks(step)
+    }
 
     /// Not a command of a transaction: that holds the keys already.
     func takesLocks(_ step: Step) -> Bool {

@@ -201,10 +201,14 @@ extension CoreState {
     private mutating func announceSide(of step: Step) {
         // The other side may start at once. So this core's earlier writes must be in the journal, and its invalidations on their way.
         publishEffects()
-        guard !isUnobserved, let other = step.parts.first(where: { $0.core != id }) else {
-            return noteReady(step)
+        if !isUnobserved, let other = step.parts.first(where: { $0.core != id }) {
+            outbox.post(.step(.ready, step), to: other.core)
+        } else if office.isBehind(atMillis: now.rawValue) {
+            // It can catch up with the present only when the envelope that has brought it is done.
+            outbox.post(.step(.ready, step), to: id)
+        } else {
+            noteReady(step)
         }
-        outbox.post(.step(.ready, step), to: other.core)
     }
 
     /// One side holds its keys. The batch starts on the core that learns of the last.

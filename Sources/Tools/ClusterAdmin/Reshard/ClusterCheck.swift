@@ -49,9 +49,7 @@ package struct ClusterCheck {
     /// Clients that keep the map fetch it rarely. Those that fetch it for every page view spend most of their time on a large one.
     private static func adviceOnMap(of survey: ClusterSurvey, client: AdminClient) throws -> [String] {
         let slots = survey.primaries.map(\.member.slots)
-        guard slots.joined().count > SlotLayout.smallMapRanges,
-            SlotPlacement.layout(of: slots, among: survey.primaries.map(\.capacity)) == .ring
-        else { return [] }
+        guard slots.joined().count > max(SlotLayout.smallMapRanges, slots.count) else { return [] }
         for node in survey.nodes {
             let fields = NodeState.fields(
                 of: try client.request(["INFO", "commandstats"], on: node.address).text)

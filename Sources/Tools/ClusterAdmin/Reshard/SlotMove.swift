@@ -25,7 +25,7 @@ struct SlotMove: Equatable {
     }
 
     /// Gives each primary its weight's share of the slots.
-    /// - Parameter wanted: Nil keeps the layout that the slots have. Changing it moves most of them.
+    /// - Parameter wanted: Nil keeps the layout that the slots have. Changing it moves most of them, and so does `ranges` for a large map.
     static func byShare(
         owners: [String?], ids: [String], primaries: [SlotPlacement.Primary], layout wanted: SlotLayout? = nil
     )
@@ -33,15 +33,20 @@ struct SlotMove: Equatable {
     {
         let current = ranges(of: ids, in: owners)
         let layout = SlotPlacement.layout(of: current, among: primaries)
-        // A change to ranges that was interrupted near its end has left a large map of that layout.
-        let isLarge = current.joined().count > max(SlotLayout.smallMapRanges, ids.count * ids.count)
+        let isLarge = current.joined().count > max(SlotLayout.smallMapRanges, ids.count)
         let startsAnew =
             wanted != nil && wanted != layout && current.count(where: { !$0.isEmpty }) > 1
             || wanted == .ranges && isLarge
+        // New ranges follow each other as the nodes' slots do on average, so that the fewest move.
+        func middle(_ node: Int) -> Int {
+            current[node].joined().reduce(0, +) / max(1, current[node].joined().count)
+        }
+        let order =
+            startsAnew ? ids.indices.map { (middle($0), $0) }.sorted(by: <).map(\.1) : Array(ids.indices)
+        let placement = SlotPlacement(
+            order.map { primaries[$0] }, current: startsAnew ? [] : current, layout: wanted ?? layout)
         var goal = owners
-        for (id, ranges) in zip(
-            ids, SlotPlacement(primaries, current: startsAnew ? [] : current, layout: wanted ?? layout).slots)
-        {
+        for (id, ranges) in zip(order.map { ids[$0] }, placement.slots) {
             for slot in ranges.joined() { goal[slot] = id }
         }
         return moves(from: owners, to: goal)

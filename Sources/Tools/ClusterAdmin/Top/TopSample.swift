@@ -64,7 +64,7 @@ extension TopSample {
         }
         // Without the permission, or while the node loads, these two stay empty.
         calls =
-            info["request_latency_samples"] != nil
+            info["request_latency_count"] != nil
             ? Self.calls(inField: info["request_latency_histogram_usec"] ?? "")
             : Self.calls(in: try client.request(["LATENCY", "HISTOGRAM"], on: node))
         guard info["hot_keys"] != nil, case .array(let rows) = try client.request(["HOTKEYS"], on: node)

@@ -16,7 +16,7 @@ final class MemcachedLink {
 
     init(to server: Endpoint, timeoutSeconds: Int, idle: @escaping Pipe.Idle) throws {
         (pipe, self.idle) = (
-            try Pipe(to: server.address, of: server, logsIn: false, timeoutSeconds: timeoutSeconds), idle
+            try Pipe(to: server.address, of: server, speaksRESP: false, timeoutSeconds: timeoutSeconds), idle
         )
         if let password = server.password {
             let login = "\(server.user ?? "default") \(password)"
@@ -54,20 +54,39 @@ final class MemcachedLink {
 
     /// Shows all keys to `body`, some hundred at a time, until it returns false.
     func listKeys(_ body: ([[UInt8]]) throws -> Bool) throws {
+        let spool = try spoolListing()
+        var rest: [UInt8] = []
+        while case let bytes = try spool.read(), !bytes.isEmpty {
+            var lines = (rest + bytes).split(separator: 10, omittingEmptySubsequences: false)
+            rest = Array(lines.removeLast())
+            let keys = lines.filter { $0.starts(with: "key=".utf8) }.map {
+                Self.percentDecoded($0.dropFirst(4).prefix { $0 != UInt8(ascii: " ") })
+            }
+            guard try body(keys) else { return }
+        }
+    }
+
+    /// The listing is read as fast as it comes. While memcached cannot send it, it keeps a lock that its other clients wait for.
+    private func spoolListing() throws -> Spool {
+        let spool = try Spool()
         // `all` walks the LRU lists, and misses keys that move between them. Older servers have nothing else.
         var line = try ask("lru_crawler metadump hash")
         if line.hasPrefix("BADCLASS") { line = try ask("lru_crawler metadump all") }
-        var keys: [[UInt8]] = []
-        while line.hasPrefix("key=") {
-            keys.append(Self.percentDecoded(line.utf8.dropFirst(4).prefix { $0 != UInt8(ascii: " ") }))
-            if keys.count == 256, try !body(exchange(&keys, with: [])) { return }
-            line = try pipe.line(idle)
-        }
-        guard line == "END" else {
+        guard line.hasPrefix("key=") else {
+            if line == "END" { return spool }
             let text = "\(pipe.address) does not list its keys: \(line.prefix(200))"
             throw line.hasPrefix("BUSY") || line.contains("try again") ? LinkError(text) : ImportError(text)
         }
-        _ = try body(keys)
+        var tail = Array("\(line)\n".utf8)
+        try spool.append(tail)
+        while true {
+            let bytes = pipe.input.copy(0..<pipe.input.count)
+            pipe.input.removeAll()
+            try spool.append(bytes)
+            tail = (tail + bytes.suffix(6)).suffix(6)
+            if tail.elementsEqual("\nEND\r\n".utf8) { return spool }
+            try pipe.fill(idle)
+        }
     }
 
     /// Shows each key with its item to `body`; nil if it is gone or invalidated. No key counts as used by that.
@@ -130,6 +149,8 @@ final class MemcachedCopier: Copier {
     private let server: Endpoint
     private var values: MemcachedLink?
     private var goneCount = 0
+    /// The server's process ID, and the Unix time at which it started.
+    private var process: (id: Int, start: Int)?
 
     init(server: Endpoint, _ context: ImportContext, _ panel: CopierPanel) {
         self.server = server
@@ -137,7 +158,19 @@ final class MemcachedCopier: Copier {
     }
 
     private func connect() throws -> MemcachedLink {
-        try MemcachedLink(to: server, timeoutSeconds: options.timeoutSeconds) { [unowned self] in try idle() }
+        let link = try MemcachedLink(to: server, timeoutSeconds: options.timeoutSeconds) { [unowned self] in
+            try idle()
+        }
+        let fields = try link.statistics()
+        let found = (
+            id: fields["pid", default: 0], start: fields["time", default: 0] - fields["uptime", default: 0]
+        )
+        if let process, process.id != found.id || abs(process.start - found.start) > 5 {
+            throw ImportError(
+                "\(server.address) has restarted, and has lost the keys that were not copied yet")
+        }
+        process = found
+        return link
     }
 
     override func copy() throws {

@@ -82,8 +82,8 @@ class ShardCopier: Copier {
 
     /// A follower reads each key in a transaction with ROLE, which tells the offset that the value has.
     override func reread(_ keys: [[UInt8]]) throws {
-        let export = try repairs ?? makeExport(isForRepairs: true)
-        repairs = export
+        // After a failure it may hold values that are out of date by the next attempt.
+        let export = try repairs.take() ?? makeExport(isForRepairs: true)
         let (step, timeCommand) = follows ? (5, "PEXPIRETIME") : (2, "PTTL")
         try withPrimary { pipe in
             for key in keys {
@@ -106,6 +106,7 @@ class ShardCopier: Copier {
             }
         }
         try export.flush()
+        repairs = export
     }
 
     /// For a connection that is silent.

@@ -117,7 +117,11 @@ extension ShardFollower {
         }
         // The shard is importing that slot. It is copied when the shard owns it.
         guard isOwn[slot], isEachCurrent || keys.count > 1 else { return }
-        guard isEachCurrent, keys.count == 1 || command.movesFromFirstKey, command != .restorePiece else {
+        // Only Coronet reads the TTLs of hash fields from Coronet's payloads.
+        let isPayload =
+            command == .restorePiece
+            || (command == .restore || command == .restoreAsking) && !writer.layout.isCoronet
+        guard isEachCurrent, keys.count == 1 || command.movesFromFirstKey, !isPayload else {
             for key in keys { writer.doubts.insert(arguments[key].copied()) }
             return
         }

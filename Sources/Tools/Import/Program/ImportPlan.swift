@@ -34,6 +34,18 @@ package struct ImportPlan {
         }
         if options.isFromMemcached { try surveyMemcached() } else { try surveyShards() }
         checkRoom()
+        for (side, layout) in [("source", source), ("target", target)] {
+            guard let slot = layout?.openSlots.min() else { continue }
+            warnings.append(
+                "slot \(slot) of the \(side) is being moved, and the import cannot end before that has")
+        }
+    }
+
+    /// An import in the other direction would pass the flush of the target on to the source.
+    static func obstacle(toWriting target: Layout, _ reader: LayoutReader) -> String? {
+        reader.followedServer(in: target).map {
+            "another import, or a backup, is reading the target's \($0); let it end first"
+        }
     }
 
     private mutating func surveyMemcached() throws {
@@ -73,11 +85,14 @@ package struct ImportPlan {
                         "\(text), and the import fills only database 0; --database N copies one database and leaves out the others"
                     )
                 } else {
-                    warnings.append("\(text), which are left out")
+                    warnings.append("\(text), and is left out")
                 }
             }
             if method == .replication { try choose(for: shard, reader.client) }
             try checkTypes(on: shard, database: database)
+        }
+        if let obstacle = Self.obstacle(toWriting: target, LayoutReader(options.target)) {
+            problems.append(obstacle)
         }
         if targetKeyCount > 0, !options.replaces {
             problems.append(

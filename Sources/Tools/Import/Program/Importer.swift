@@ -86,6 +86,9 @@ package final class Importer {
     private var hasWarnedOfWrites = false
     private var evictedCount = 0
     private var mustStartOver = false
+    /// The source's open slots.
+    private var openSince: [Int: Instant] = [:]
+    private var reportedSlot: Int?
     private var copiedLibraries: Set<String> = []
 
     package init(_ plan: ImportPlan, report: @escaping (ImportEvent) -> Void) {
@@ -103,6 +106,9 @@ package final class Importer {
         let layout = try target.read()
         if !options.isFromMemcached, !options.replaces, layout.sum({ $0.keyCount(in: 0) }) > 0 {
             throw ImportError("the target holds keys now; --replace deletes them first")
+        }
+        if !options.isFromMemcached, let obstacle = ImportPlan.obstacle(toWriting: layout, target) {
+            throw ImportError(obstacle)
         }
         history = TargetHistory(layout)
         context.target.withLock { $0 = layout }
@@ -122,7 +128,7 @@ package final class Importer {
                 report(ImportEvent("note", note))
             }
             if let failure = workers.lazy.compactMap(\.status.failure).first { throw ImportError(failure) }
-            if try showProgress(isSteady: isSteady) { return conclude() }
+            if try showProgress(isSteady: isSteady) { return try conclude() }
         }
     }
 
@@ -203,6 +209,7 @@ package final class Importer {
         for worker in workers {
             if let shard = layout.shard(with: worker.slots) { worker.review(shard, at: time) }
         }
+        try review(openSlots: layout.openSlots, at: time)
         guard wasSame, !layout.isMoving else { return false }
         if case let missing = layout.shards.filter({ shard in !workers.contains { $0.slots == shard.slots } }),
             !missing.isEmpty
@@ -218,6 +225,20 @@ package final class Importer {
             }
         }
         return true
+    }
+
+    /// A migration that was interrupted leaves its slot open for good.
+    private func review(openSlots: Set<Int>, at time: Instant) throws {
+        openSince = Dictionary(uniqueKeysWithValues: openSlots.map { ($0, openSince[$0] ?? time) })
+        guard let (slot, since) = openSince.min(by: { $0.value < $1.value }),
+            time > since.advanced(byMillis: 2000)
+        else { return }
+        let text =
+            "slot \(slot) of the source is half moved; `redis-cli --cluster fix` finishes a move that has stopped"
+        if exchange(&reportedSlot, with: slot) != slot { context.note("Waiting: \(text).") }
+        if hasTimedOut(since: since) {
+            throw ImportError("gave up after \(options.timeoutSeconds) s: \(text)")
+        }
     }
 
     private func watchTarget() throws -> Bool {
@@ -340,7 +361,23 @@ package final class Importer {
         return isQuiet
     }
 
-    private func conclude() {
+    /// Somebody else may have written to the target, or flushed it.
+    private func compareKeyCounts() throws {
+        guard options.follows, evictedCount == 0, let source = context.source.withLock({ $0 }) else { return }
+        let (target, database) = (context.target.withLock { $0 }, options.database ?? 0)
+        let (theirs, ours) = (source.sum { $0.keyCount(in: database) }, target.sum { $0.keyCount(in: 0) })
+        let (lasting, kept) = (
+            source.sum { $0.lastingKeyCount(in: database) }, target.sum { $0.lastingKeyCount(in: 0) }
+        )
+        // Deletions may go on, so the counts need not be of one moment.
+        guard abs(kept - lasting) > lasting / 100 + 10 else { return }
+        throw ImportError(
+            "the target has all writes, but \(counted(ours, "key")) where the source has \(theirs); has another client written to it?"
+        )
+    }
+
+    private func conclude() throws {
+        try compareKeyCounts()
         var lines: [String] = []
         let layout = context.source.withLock { $0 }
         let offsets = workers.compactMap { worker in
@@ -362,9 +399,10 @@ package final class Importer {
             )
         }
         let details = [
-            (total(\.writeCount), "writes followed"), (expired, "had expired"),
+            (total(\.writeCount), total(\.writeCount) == 1 ? "write followed" : "writes followed"),
+            (expired, "had expired"),
             (kept, "were on the target already"),
-            (others, "keys and writes of other databases were left out"),
+            (others, "of other databases left out"),
         ]
         lines.append(
             (["Imported \(counted(keys, "key"))"] + details.filter { $0.0 > 0 }.map { "\($0) \($1)" }).joined(

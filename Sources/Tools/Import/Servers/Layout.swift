@@ -18,6 +18,11 @@ struct Layout: Sendable {
             Int(infoParts(of: info["db\(database)"] ?? "")["keys"] ?? "") ?? 0
         }
 
+        /// Keys without a TTL, whose number does not depend on a clock.
+        func lastingKeyCount(in database: Int) -> Int {
+            keyCount(in: database) - (Int(infoParts(of: info["db\(database)"] ?? "")["expires"] ?? "") ?? 0)
+        }
+
         /// The databases that have keys.
         var databases: [Int] {
             info.keys.compactMap { $0.hasPrefix("db") ? Int($0.dropFirst(2)) : nil }.sorted()
@@ -38,13 +43,13 @@ struct Layout: Sendable {
     let isCluster: Bool
     /// In the order of their lowest slots.
     let shards: [Shard]
-    /// A slot is being migrated key by key.
-    let isMoving: Bool
+    /// Slots that are being migrated key by key.
+    let openSlots: Set<Int>
     /// For each slot, its place in `shards`.
     let owners: [Int]
 
     /// Throws unless each slot has one owner.
-    init(_ shards: [Shard], isCluster: Bool, isMoving: Bool) throws {
+    init(_ shards: [Shard], isCluster: Bool, openSlots: Set<Int> = []) throws {
         self.shards = shards.filter { !$0.slots.isEmpty }.sorted {
             $0.slots[0].lowerBound < $1.slots[0].lowerBound
         }
@@ -56,9 +61,10 @@ struct Layout: Sendable {
             }
         }
         if let slot = owners.firstIndex(of: -1) { throw LinkError("no node owns slot \(slot)") }
-        (self.isCluster, self.isMoving, self.owners) = (isCluster, isMoving, owners)
+        (self.isCluster, self.openSlots, self.owners) = (isCluster, openSlots, owners)
     }
 
+    var isMoving: Bool { !openSlots.isEmpty }
     var isCoronet: Bool { shards.allSatisfy(\.isCoronet) }
 
     func sum(_ value: (Shard) -> Int) -> Int { shards.reduce(0) { $0 + value($1) } }
@@ -78,6 +84,15 @@ final class LayoutReader {
 
     func info(of node: NodeAddress) throws -> [String: String] {
         infoFields(of: try client.run(["INFO"], on: node))
+    }
+
+    /// A server of the layout that an import follows. It is the only kind of replica that announces no port and stays.
+    func followedServer(in layout: Layout) -> NodeAddress? {
+        layout.shards.flatMap { [$0.primary] + $0.replicas }.first { server in
+            // A replica that does not answer feeds no import either.
+            let fields = (try? info(of: server)) ?? [:]
+            return fields.contains { $0.key.hasPrefix("slave") && infoParts(of: $0.value)["port"] == "0" }
+        }
     }
 
     func read() throws -> Layout {
@@ -115,7 +130,7 @@ final class LayoutReader {
             shard = Layout.Shard(primary: primary, slots: shard.slots, info: try info(of: primary))
         }
         guard shard.info["role"] == "master" else { throw LinkError("\(node) leads to no primary") }
-        return (try Layout([shard], isCluster: false, isMoving: false), shard.replicas)
+        return (try Layout([shard], isCluster: false), shard.replicas)
     }
 
     /// Each primary is asked for its own slots, since only it knows which of them are moving.
@@ -125,7 +140,7 @@ final class LayoutReader {
         guard nodeIDs.isEmpty || !nodeIDs.isDisjoint(with: ids) else {
             throw LinkError("\(node): \(KnownCluster.refusal)")
         }
-        var (shards, isMoving) = ([Layout.Shard](), false)
+        var (shards, openSlots) = ([Layout.Shard](), Set<Int>())
         func address(of member: ClusterNodes.Member) -> NodeAddress {
             member.id == view.myself.id && member.address.host.isEmpty ? node : member.address
         }
@@ -137,9 +152,9 @@ final class LayoutReader {
             shards.append(
                 Layout.Shard(
                     primary: address(of: member), slots: own.slots, info: try info(of: address(of: member))))
-            if !own.moves.isEmpty { isMoving = true }
+            openSlots.formUnion(own.moves.map(\.slot))
         }
-        let layout = try Layout(shards, isCluster: true, isMoving: isMoving)
+        let layout = try Layout(shards, isCluster: true, openSlots: openSlots)
         nodeIDs = ids
         return (layout, view.members.map(address(of:)).filter { $0.port != 0 })
     }

@@ -32,12 +32,14 @@ final class Pipe {
     var output = ReplyWriter()
     private let connection: NodeConnection
     private let timeoutSeconds: Int
-    private var chunk = [UInt8](repeating: 0, count: 256 << 10)
+    private var chunk: [UInt8]
 
-    /// - Parameter logsIn: false for memcached, which has no AUTH.
-    init(to address: NodeAddress, of side: Endpoint, logsIn: Bool = true, timeoutSeconds: Int) throws {
+    /// - Parameter speaksRESP: false for memcached, which has no AUTH.
+    init(to address: NodeAddress, of side: Endpoint, speaksRESP: Bool = true, timeoutSeconds: Int) throws {
         (self.address, self.timeoutSeconds) = (address, timeoutSeconds)
-        let client = logsIn ? side.makeClient() : AdminClient(password: nil, tls: side.tls)
+        // Taking a line moves all that has come behind it, and memcached answers in lines.
+        chunk = [UInt8](repeating: 0, count: speaksRESP ? 256 << 10 : 8 << 10)
+        let client = speaksRESP ? side.makeClient() : AdminClient(password: nil, tls: side.tls)
         do { connection = try client.connect(to: address) } catch { throw LinkError("\(address): \(error)") }
         connection.allowSilence(seconds: timeoutSeconds, polling: true)
     }

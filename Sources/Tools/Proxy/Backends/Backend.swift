@@ -56,6 +56,8 @@ final class Backend: Connection {
     var scriptReplies: [[UInt8]] = []
     /// What it has sent by SCRIPT LOAD in an epoch of the `ScriptTexts`.
     var loadedScripts = (epoch: 0, digests: Set<SHA1>())
+    /// The scripts that the proxy loads with its own login for this connection's user, and whether that has ended.
+    var preloads: [SHA1: Bool] = [:]
     /// Unanswered requests. None is written before the handshake has succeeded.
     var requests = RequestQueue()
     var requestBytes = 0

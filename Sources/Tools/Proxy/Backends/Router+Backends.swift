@@ -87,6 +87,9 @@ extension Router {
             request.details.awaitedBackend = backend
             return hold(request, "\(backend.endpoint) is overloaded")
         }
+        if request.state.scriptUse != nil, awaitsPreload(request, over: backend) {
+            return hold(request, "a script is being loaded")
+        }
         if backend.requests.isEmpty { backend.lastProgress = now }
         backend.requests.append(request)
         backend.requestBytes += request.command.count
@@ -286,6 +289,8 @@ extension Router {
             let cause = error.hasPrefix("EXECABORT") ? skippedError : nil
             if retry(request, after: cause ?? error, from: backend) { return }
             if let cause { return fail(request, Self.abortPrefix + cause) }
+        } else if request.state.checksEpoch, isNewerThanMap(reply) {
+            return hold(request, "its topology is older than that of \(backend.endpoint)")
         } else if request.detailsIfAny != nil,
             beginLeaseWait(of: request, after: reply) || continuePoll(of: request, after: reply)
         {

@@ -66,6 +66,7 @@ final class Client: Connection {
     /// Nil if it uses the proxy's own credentials. Kept after the client has left, for its last requests.
     var login: Login?
     var verdict: Verdict?
+    var mapCheck: MapCheck?
     /// With `--hot-keys`: what its next request, or its open transaction, may change; and the same of pending requests.
     var nextWrites: WrittenKeys?
     private var pendingWrites: [(request: ObjectIdentifier, keys: WrittenKeys)] = []

@@ -29,6 +29,9 @@ extension Router {
     func complete(_ request: Request, bytes: RawSpan) {
         let whole = request.detailsIfAny?.parent.take()
         if request.detailsIfAny?.asksForPrefixes == true { return receivePrefixes(bytes) }
+        if let (backend, digest) = request.detailsIfAny?.preload.take() {
+            return backend.preloads[digest] = true
+        }
         if let use = request.state.scriptUse { review(bytes, of: use) }
         guard let client = request.client, !client.isClosed else { return }
         if let waits = request.detailsIfAny?.readWaits {

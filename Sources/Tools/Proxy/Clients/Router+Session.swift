@@ -44,9 +44,8 @@ extension Router {
             (client.isAuthenticated, client.readsFromReplicas) = (
                 options.password == nil, options.readsFromReplicas
             )
-            (client.replyMode, client.dropsReply, client.hasRefusedSelect, client.sendsTextBy) = (
-                .on, false, false, nil
-            )
+            client.dropsReply = client.replyMode == .skipsNext
+            (client.replyMode, client.hasRefusedSelect, client.sendsTextBy) = (.on, false, nil)
             setLogin(nil, of: client)
             updateRecord(of: client)
             out.simple("RESET")

@@ -1,4 +1,5 @@
 import CacheTables
+import Hooks
 import Reactor
 import Etcd
 import Wire
@@ -57,6 +58,8 @@ final class Request {
         /// Replies that precede the one that counts, such as those to MULTI and the queued commands.
         var leadingReplies = 0
         var isAsking = false
+        /// It is CLUSTER INFO, and is repeated until the map has the epoch of its reply.
+        var checksEpoch = false
         var scriptUse: ScriptUse?
         /// Replies to the SCRIPT LOADs that were last written ahead of it.
         var loadReplies = 0
@@ -87,6 +90,8 @@ final class Request {
         var subscription: Subscription?
         /// The `LEASE.GET` to send if the key turns out to be busy.
         var leaseWait: [UInt8]?
+        /// It loads a script for this connection's user, and is not among its client's pending requests.
+        var preload: (backend: Backend, digest: SHA1)?
         var poll: ListPoll?
         var split: SplitTransaction?
         var scan: ScanStep?

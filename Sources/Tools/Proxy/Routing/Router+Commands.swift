@@ -14,7 +14,7 @@ extension Router {
     private static let commandsWithoutDatabase: Set<CommandID> = [
         .select, .reset, .quit, .auth, .hello, .ping, .echo, .client, .command, .info, .time, .publish,
         .spublish, .pubsub,
-        .exec, .discard,
+        .multi, .exec, .discard,
     ]
     private static let tooManyKeys = "ERR the command has too many keys for the proxy's --total-buffer-mb"
 
@@ -46,7 +46,7 @@ extension Router {
             return true
         }
         if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
-        if spec.id == .select, !arguments[1].spells("0"), !options.continuesAfterSelect {
+        if spec.id == .select, Decimal.parse(arguments[1]) ?? 0 != 0, !options.continuesAfterSelect {
             client.hasRefusedSelect = true
         }
         // Before any list of its keys is made.
@@ -264,6 +264,8 @@ extension Router {
         _ arguments: Arguments, _ spec: CommandSpec, _ merge: ReplyMerge, of client: Client
     ) -> Bool {
         guard client.admits(.everything) else { return false }
+        // A new primary gets its scripts when it needs them.
+        if spec.id != .script, spec.id != .mcstats, let isRouted = checkMap(for: client) { return isRouted }
         var parts: [Request] = []
         for node in map.primaries {
             let part = makeRequest(for: client)

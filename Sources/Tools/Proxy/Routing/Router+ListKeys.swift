@@ -16,6 +16,7 @@ extension Router {
     func listKeys(_ arguments: Arguments, of client: Client) -> Bool {
         guard let translator = client.memcached, client.pending.isEmpty else { return false }
         guard let fresh = KeyListing(arguments) else { return refuse(client, "ERR syntax error") }
+        if translator.listing == nil, let isRouted = checkMap(for: client) { return isRouted }
         let state = translator.listing ?? ProxyListing(primaries: map.primaries[...], listing: fresh)
         guard let node = state.primaries.first, state.listing.keysLeft > 0, state.failure == nil else {
             translator.listing = nil

@@ -10,6 +10,14 @@ enum ScriptUse {
     case calls(SHA1)
     /// A transaction with these digests.
     case callsAll([SHA1])
+
+    var called: [SHA1] {
+        switch self {
+        case .brings: []
+        case .calls(let digest): [digest]
+        case .callsAll(let digests): digests
+        }
+    }
 }
 
 // A connection to a node sends SCRIPT LOAD ahead of the first request that names a digest. The connection ends with the node's process,
@@ -43,6 +51,38 @@ extension Router {
         return .calls(digest)
     }
 
+    /// A user that may run scripts need not be allowed to load them. Unless it is known to be, the proxy first tries with its own login.
+    /// Returns whether the request has to wait for that.
+    func awaitsPreload(_ request: Request, over backend: Backend) -> Bool {
+        guard backend.login?.loadsScripts == false, let client = request.client, client.sendsTextBy == nil,
+            let use = request.state.scriptUse,
+            now.nanoseconds(since: request.state.started) < timeoutNanos / 2
+        else { return false }
+        renewLoads(of: backend)
+        for digest in use.called where backend.preloads[digest] == nil {
+            guard let script = scripts[digest] else { continue }
+            let load = makeRequest(for: client)
+            load.command.append(words: [Array("SCRIPT".utf8), Array("LOAD".utf8), script.text])
+            (load.state.isRepeatable, load.state.usesOwnLogin, load.state.isTracked) = (true, true, false)
+            // It is not repeated, so that it ends even if its client leaves.
+            (load.state.fallback, load.details.preload, backend.preloads[digest]) = (
+                .omit, (backend, digest), false
+            )
+            send(load, to: map.index(of: backend.endpoint))
+        }
+        return use.called.contains { backend.preloads[$0] == false }
+    }
+
+    /// In a new epoch the node may have lost its scripts.
+    private func renewLoads(of backend: Backend) {
+        let epoch = scripts.texts.epoch
+        guard
+            backend.loadedScripts.epoch != epoch
+                || backend.loadedScripts.digests.count >= ScriptTexts.countMax
+        else { return }
+        (backend.loadedScripts, backend.preloads) = ((epoch, []), [:])
+    }
+
     /// Writes a request, behind the scripts that the node may lack.
     func write(_ request: Request, to backend: Backend) {
         request.state.loadReplies = 0
@@ -57,11 +97,7 @@ extension Router {
     private func load(_ digest: SHA1, for request: Request, over backend: Backend) {
         guard let script = scripts[digest] else { return }
         script.noteUse(at: now)
-        let epoch = scripts.texts.epoch
-        if backend.loadedScripts.epoch != epoch || backend.loadedScripts.digests.count >= ScriptTexts.countMax
-        {
-            backend.loadedScripts = (epoch, [])
-        }
+        renewLoads(of: backend)
         guard !backend.loadedScripts.digests.contains(digest) else { return }
         backend.loadedScripts.digests.insert(digest)
         backend.output.append(words: [Array("SCRIPT".utf8), Array("LOAD".utf8), script.text])

@@ -166,6 +166,9 @@ struct PostOffice: ~Copyable {
         return isEmpty || !hasWave(before: wanted)
     }
 
+    /// Whether this core has announced a later millisecond than that of the mail at hand.
+    func isBehind(atMillis time: Int64) -> Bool { time < millis }
+
     /// Something that a fence has brought begins (1) or ends (-1) to wait for keys of this core.
     func countWait(_ change: Int) { inboxes[id.index].addTimed(change) }
 

@@ -13,6 +13,15 @@ import Wire
 /// (`execDivided`). Otherwise a step holds all keys of the commands and those that are watched (`Hold`), and the connection executes the
 /// commands like any others, except that they pass their own locks.
 final class Transaction: @unchecked Sendable {
+    /// What becomes of the connection afterwards.
+    enum Ending: Comparable {
+        case stays
+        case closesAfterReply
+        /// Its client has gone.
+        case closes
+    }
+
+    var ending = Ending.stays
     /// The commands, as they came.
     let commands: HopBatch
     /// How they divide, taken together: `whole` if one core runs them all. Nil while there is none.

@@ -84,7 +84,7 @@
               ansible.builtin.command:
                 argv: >-
                   {{ coronet_cluster + ['rebalance', coronet_seed, '--yes', '--rate', coronet_rebalance_rate | string]
-                     + (['--placement', coronet_placement] if coronet_placement else []) + coronet_patient_login }}
+                     + coronet_patient_login }}
               changed_when: true
 
             - name: Note that the slots have moved
