@@ -37,6 +37,7 @@ SCRIPTS = [
     Row("perf/commands --coronet {bin} --only ^SINTER --size 10 --once --out {tmp}/out.json", "SINTER"),
     Row("perf/compare perf/charts/headline.json perf/charts/headline.json --threshold 1000", r"\d+ same"),
     Row("perf/compression --coronet {bin} --only memory --out {tmp}/out.svg", VERDICT),
+    Row("perf/cluster-import --coronet {bin} --keys 2000 --rate 500 --seconds 1", VERDICT),
     Row("perf/copies --coronet {bin} --gb 0.01 --rate 500 --no-peers", VERDICT),
     Row("perf/cores --coronet {bin} --rounds 1 --one-load --out {tmp}/out.json", "core ports"),
     Row("perf/data-types --coronet {bin} --repeats 1 --requests 1600 --elements 1000", VERDICT),

@@ -52,6 +52,30 @@ def test_a_pipeline_of_small_requests_for_large_values_stays_near_the_limit(star
         assert growth // MIB <= 110, tag
 
 
+SOURCE = b"{%s}source" % TAGS[0]
+# Small requests that store a million bytes under a key.
+GROWTHS = {
+    "SETBIT": lambda key: ("SETBIT", key, 8_000_000, 1),
+    "SETRANGE": lambda key: ("SETRANGE", key, 1_000_000, "x"),
+    "BITFIELD": lambda key: ("BITFIELD", key, "SET", "u1", 8_000_000, 1),
+    "BITOP": lambda key: ("BITOP", "NOT", key, SOURCE),
+    "COPY": lambda key: ("COPY", SOURCE, key),
+}
+
+
+@pytest.mark.parametrize("growth", GROWTHS)
+def test_pipelined_transactions_across_cores_stay_near_the_limit(start, growth):
+    node = node_with(start, 2, **{"maxmemory": LIMIT, "maxmemory-policy": "noeviction"})
+    writes = [
+        [("MULTI",), GROWTHS[growth](b"{%s}%d" % (TAGS[0], number)), ("INCR", TAGS[1]), ("EXEC",)] for number in range(BITMAPS)]
+    with node.connect() as client:
+        client.ask("SETRANGE", SOURCE, 1_000_000, "x")
+        client.pipeline([command for write in writes for command in write])
+        stored = client.ask("DBSIZE") - 2
+        assert int(client.ask("GET", TAGS[1])) == stored
+    assert LIMIT // MIB // 2 <= stored <= LIMIT // 1_000_000 + SPARE
+
+
 REMOVALS = {
     "DEL": lambda large: ("DEL", large),
     "DEL across cores": lambda large: ("DEL", large, *TAGS),

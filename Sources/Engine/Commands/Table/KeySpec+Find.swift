@@ -86,6 +86,17 @@ extension CommandID {
 
     private static let growingKeys = CommandTable.specs.map(\.growingKeys)
 
+    /// Whether a small request can store a large value: it names an offset, or copies from other keys.
+    package var mayOutgrowRequest: Bool {
+        switch self {
+        case .setbit, .setrange, .bitfield, .bitop, .copy, .sort, .sunionstore, .sinterstore, .sdiffstore,
+            .zunionstore,
+            .zinterstore, .zdiffstore, .zrangestore, .geosearchstore, .georadius, .georadiusbymember:
+            true
+        default: false
+        }
+    }
+
     /// Whether a request reads keys that it does not name: SORT with a pattern behind BY or GET.
     package func readsUndeclaredKeys(_ arguments: borrowing Arguments) -> Bool {
         (self == .sort || self == .sortRO) && Self.sortOption(arguments) { _ in true } != nil

@@ -13,7 +13,8 @@ extension Administration {
         var report = CoreReport()
         (report.core, report.promotions, report.ring) = (core.index, promotions, ring)
         report.ioBackend = ringFeatures?.backend ?? .ioUring
-        report.ringFeatures = ringFeatures?.description ?? "simulated"
+        guard needs.contains(.allCores) else { return report }
+        report.ringFeatures = ringFeatures
         report.processorTime = ProcessReport.threadTime
         report.add(statistics, needs: needs)
         report.add(shard, databaseCount: databaseCount, at: now)

@@ -96,6 +96,6 @@ package struct CoreReport: Sendable {
     var processorTime = ProcessReport.CPUTime()
     var ring = RingCounters()
     /// What the kernel grants, in words.
-    var ringFeatures = ""
+    var ringFeatures: RingFeatures?
     var ioBackend = IOBackend.ioUring
 }

@@ -65,6 +65,7 @@ package enum InfoSection: CaseIterable, Sendable {
     /// sections of modules, and there are no modules.
     static func chosen(by words: [String]) -> [InfoSection] {
         if words.isEmpty { return defaults }
+        if words.count == 1, let section = byName[words[0].lowercased()] { return [section] }
         var chosen: Set<InfoSection> = []
         for word in words.map({ $0.lowercased() }) {
             switch word {

@@ -6,7 +6,7 @@ import Service
 extension InfoText {
     mutating func writeCoronet() {
         field("coronet_version", coronetVersion)
-        field("kernel_interface", report.cores.first?.ringFeatures ?? "")
+        field("kernel_interface", report.cores.first?.ringFeatures?.description ?? "simulated")
         field("cores", report.cores.count)
         if !report.facts.corePorts.isEmpty {
             field("core_ports", report.facts.corePorts.map(String.init).joined(separator: ","))

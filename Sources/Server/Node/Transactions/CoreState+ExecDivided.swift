@@ -39,6 +39,10 @@ extension CoreState {
         guard mayAwaitMore(index), !flags.contains(.awaitsWatch) || transaction.soleCore != nil else {
             return .wait
         }
+        // No shard can refuse its share, so this core must see what the earlier requests have stored.
+        if transaction.mayOutgrowRequests, judgesMemory(of: index), transaction.soleCore == nil {
+            return .wait
+        }
         guard flags.contains(.hasDependencies) else { return .now }
         var keys = ordering.borrowKeys()
         defer { ordering.giveBack(&keys) }
