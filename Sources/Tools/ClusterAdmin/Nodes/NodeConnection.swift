@@ -41,11 +41,13 @@ package final class NodeConnection {
     func allowOrderlyClose() { SocketOptions.setResetOnClose(descriptor, false) }
 
     /// Replaces the time limit.
-    /// - Parameter polling: the caller reads by `poll` alone, and limits its own wait.
-    package func allowSilence(seconds: Int, polling: Bool = false) {
+    /// - Parameter pollsPerSecond: at least 2. The caller reads by `poll` alone, and limits its own wait.
+    package func allowSilence(seconds: Int, pollsPerSecond: Int? = nil) {
         limitSeconds = seconds
         Self.setTimeouts(of: descriptor, seconds: seconds)
-        if polling { Self.setTimeouts(of: descriptor, seconds: 1, options: [SO_RCVTIMEO]) }
+        guard let pollsPerSecond else { return }
+        Self.setTimeouts(
+            of: descriptor, seconds: 0, micros: 1_000_000 / pollsPerSecond, options: [SO_RCVTIMEO])
     }
 
     /// Sends one command. An error reply is returned, not thrown.
@@ -178,9 +180,9 @@ package final class NodeConnection {
     }
 
     private static func setTimeouts(
-        of descriptor: Int32, seconds: Int, options: [Int32] = [SO_SNDTIMEO, SO_RCVTIMEO]
+        of descriptor: Int32, seconds: Int, micros: Int = 0, options: [Int32] = [SO_SNDTIMEO, SO_RCVTIMEO]
     ) {
-        var limit = timeval(tv_sec: seconds, tv_usec: 0)
+        var limit = timeval(tv_sec: seconds, tv_usec: micros)
         for option in options {
             // Safe: the structure is read during the call.
             unsafe setsockopt(descriptor, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))

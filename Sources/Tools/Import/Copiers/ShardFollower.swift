@@ -173,7 +173,7 @@ final class ShardFollower: ShardCopier {
             pipe.input.removePrefix(used)
             try publish(isSettled: try settle())
             if wantsAck { sendSignOfLife() }
-            let count = try pipe.poll()
+            let count = try pipe.poll(idle)
             try pace(byteCount: count)
             // A replica that has lost its primary is silent, and so is an idle shard between its pings.
             silentSeconds = count > 0 ? 0 : silentSeconds + 1

@@ -21,6 +21,8 @@ final class Pipe {
     /// Runs each second while the server is silent, and throws to stop waiting.
     typealias Idle = () throws -> Void
 
+    private static let pollsPerSecond = 20
+
     private static var replyLimits: ReplyParser.Limits {
         var limits = ReplyParser.Limits.default
         limits.maxBulkLength = 4 << 30
@@ -41,7 +43,7 @@ final class Pipe {
         chunk = [UInt8](repeating: 0, count: speaksRESP ? 256 << 10 : 8 << 10)
         let client = speaksRESP ? side.makeClient() : AdminClient(password: nil, tls: side.tls)
         do { connection = try client.connect(to: address) } catch { throw LinkError("\(address): \(error)") }
-        connection.allowSilence(seconds: timeoutSeconds, polling: true)
+        connection.allowSilence(seconds: timeoutSeconds, pollsPerSecond: Self.pollsPerSecond)
     }
 
     func add(_ words: [String], _ key: [UInt8]? = nil) {
@@ -61,9 +63,13 @@ final class Pipe {
     }
 
     /// Appends to `input` what comes within a second, and returns how much that is.
-    func poll() throws -> Int {
-        let count: Int?
-        do { count = try connection.poll(into: &chunk) } catch { throw LinkError("\(address): \(error)") }
+    /// - Parameter meanwhile: runs several times in that second.
+    func poll(_ meanwhile: Idle = {}) throws -> Int {
+        var count: Int?
+        for _ in 0..<Self.pollsPerSecond where count == nil {
+            do { count = try connection.poll(into: &chunk) } catch { throw LinkError("\(address): \(error)") }
+            if count == nil { try meanwhile() }
+        }
         guard count != 0 else { throw LinkError("\(address): the server closed the connection") }
         input.append(chunk[..<(count ?? 0)])
         return count ?? 0
