@@ -19,7 +19,12 @@ package struct LatencyHistogram: Sendable {
 
     /// Counts a value.
     @inline(__always)
-    package mutating func note(_ cycles: UInt64, times: UInt64 = 1) {
+    package mutating func note(_ cycles: UInt64) {
+        if counts.isEmpty { counts = Array(repeating: 0, count: Self.bucketCount) }
+        counts[Self.bucket(of: cycles)] &+= 1
+    }
+
+    mutating func note(_ cycles: UInt64, times: UInt64) {
         if counts.isEmpty { counts = Array(repeating: 0, count: Self.bucketCount) }
         counts[Self.bucket(of: cycles)] &+= times
     }

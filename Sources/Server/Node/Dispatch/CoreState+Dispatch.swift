@@ -154,7 +154,7 @@ extension CoreState {
     }
 
     /// Runs a data command on this core's shard and answers.
-    @inline(__always)
+    @inline(always)
     mutating func executeHere(_ connection: ConnectionIndex, _ call: borrowing Call) {
         chooseExpiryView(for: call.flags)
         let start = beginReply(connection)

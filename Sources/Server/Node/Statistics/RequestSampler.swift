@@ -59,13 +59,15 @@ struct RequestSampler {
     /// About how many RESP requests begin in received bytes, judged by their start. A stalled core finds many in one receive, and each
     /// has waited.
     static func requestCount(in bytes: RawSpan) -> Int {
-        let looked = min(bytes.byteCount, 512)
-        var later = 0
-        for index in 1..<max(1, looked)
-        where bytes.byte(at: index) == UInt8(ascii: "*") && bytes.byte(at: index - 1) == 10 {
-            later += 1
+        var (later, index) = (0, 1)
+        while index < min(bytes.byteCount, 512) {
+            if bytes.byte(at: index) == UInt8(ascii: "*"), bytes.byte(at: index - 1) == 10 {
+                later += 1
+                if later == 4 { return (later * bytes.byteCount + index / 2) / index }
+            }
+            index += 1
         }
-        return 1 + later * bytes.byteCount / max(1, looked)
+        return 1 + later * bytes.byteCount / index
     }
 
     // MARK: A sample's way
