@@ -154,7 +154,12 @@ extension CoreState {
     }
 
     /// Runs a data command on this core's shard and answers.
-    @inline(always)
+    #if compiler(>=6.3)
+        // The optimizer passes over `__always` here, which costs GET 26 instructions.
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
     mutating func executeHere(_ connection: ConnectionIndex, _ call: borrowing Call) {
         chooseExpiryView(for: call.flags)
         let start = beginReply(connection)
