@@ -253,14 +253,29 @@ def test_scripts_do_not_block_and_wake_waiters_when_they_end(node, block):
         assert reply(waiter) == [b"a", b"x"]
 
 
-def test_a_write_that_waited_for_a_lock_serves_waiters_before_the_next_call(node, block):
-    # The script's step delays the LMOVE on one core, and the LMPOP across cores queues behind both.
-    script = ("EVAL", "return redis.call('RPUSH', ARGV[1], 'x')", 0, "c")
-    commands = [script, ("LMOVE", "c", "b", "LEFT", "LEFT"), ("LMPOP", 2, "a", "b", "LEFT")]
-    for _ in range(20):
+MOVE = "LMOVE c b LEFT LEFT"
+MOVES = {
+    "command": MOVE,
+    "transaction": f"MULTI;{MOVE};EXEC",
+    "watching transaction": f"WATCH b;MULTI;{MOVE};EXEC",
+    "transaction across cores": f"MULTI;{MOVE};LLEN a;EXEC",
+    "transaction that locks": f"MULTI;{MOVE};SMOVE a d x;EXEC",
+    "script": "EVAL redis.call('LMOVE',KEYS[1],KEYS[2],'LEFT','LEFT') 2 c b",
+    "script without keys": "EVAL redis.call('LMOVE','c','b','LEFT','LEFT') 0",
+    "script in a transaction": "MULTI;EVAL redis.call('LMOVE',KEYS[1],KEYS[2],'LEFT','LEFT') 2 c b;EXEC",
+}
+# Requests that find nothing if the waiter has been served, and their replies.
+LOOKS = {"LMPOP 2 a b LEFT": None, "EXISTS a b": 0, "DEL a b": 0, "MULTI;LLEN a;LLEN b;EXEC": [0, 0], "LPOP b": None}
+
+
+@pytest.mark.parametrize("move", MOVES)
+@pytest.mark.parametrize("push", ["RPUSH c x", "EVAL redis.call('RPUSH',ARGV[1],'x') 0 c"], ids=["at once", "behind a lock"])
+def test_a_write_serves_waiters_before_the_next_request(node, block, push, move):
+    for look, nothing in [*LOOKS.items()] * 8:
         waiter = block(node, "BLPOP b 0")
         with node.connect() as client:
-            assert client.pipeline(commands) == [b":1\r\n", b"$1\r\nx\r\n", b"*-1\r\n"]
+            replies = client.pipeline([line.split() for line in f"{push};{MOVES[move]};{look}".split(";")])
+        assert parse(replies[-1]) == nothing, look
         assert reply(waiter) == [b"b", b"x"]
 
 

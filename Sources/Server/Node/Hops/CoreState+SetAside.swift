@@ -101,10 +101,9 @@ extension CoreState {
         batch.body.loans.areAllowed = true
         serveAll(&batch.body, of: batch.origin, mayWait: false)
         if let realTime { letTimePass(from: realTime) }
-        if let time = batch.waveTime.take() {
-            endWait(since: time)
-            serveWaiters()
-        }
+        if let time = batch.waveTime.take() { endWait(since: time) }
+        // Nobody is served while time stands.
+        if realTime != nil { serveWaiters() }
         outbox.post(.replies(batch), to: batch.origin)
     }
 

@@ -156,6 +156,7 @@ extension CoreState {
         outbox.recycle(batch)
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
         endReply(index, since: start)
+        if shard.awaited.hasWritten { serveWaiters() }
     }
 
     /// All of it is on one core: it travels among the turn's requests, and the two cores share no object.
