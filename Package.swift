@@ -228,7 +228,8 @@ let package = Package(
         module(
             "Tools/Import",
             [
-                "Admin", "Backup", "ClusterAdmin", "Commands", "Configuration", "Durability", "Memcached", "Reactor",
+                "Admin", "Backup", "ClusterAdmin", "Commands", "Configuration", "Durability", "Memcached",
+                "Reactor",
                 "ReplicationProtocol", "Service", "TLS", "Wire",
             ], for: .size),
         module("Tools/Doctor", ["Configuration", "Service", "Reactor"], for: .nothing),

@@ -19,7 +19,7 @@ class Generator:
     def run(self, server, load, seconds):
         self.said.append(f"warm {server.name}")
 
-    def measure(self, server, load, seconds):
+    def measure(self, server, load, seconds, rate):
         self.said.append(f"measure {server.name}")
         return {"cpuMicrosPerOperation": 1.0}, {"operations": 1}
 

@@ -41,7 +41,8 @@ class Counting:
     def write(self):
         numbers = itertools.count()
         while not self.stop.is_set():
-            with contextlib.suppress(OSError, AssertionError, ConnectionClosed), Router([each for each in self.servers if each.is_alive()]) as router:
+            alive = [each for each in self.servers if each.is_alive()]
+            with contextlib.suppress(OSError, AssertionError, ConnectionClosed), Router(alive) as router:
                 while not self.stop.wait(0.001):
                     number = next(numbers)
                     name, key, *rest = [("INCR", "count"), ("RPUSH", "list", number), ("SET", "brief", 1), ("DEL", "brief")][number % 4]

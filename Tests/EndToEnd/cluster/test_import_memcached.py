@@ -18,7 +18,8 @@ def sources():
 
 
 def arguments(target, sources, *options):
-    return "import", endpoint(target), *(word for each in sources for word in ("--from", f"memcached://{endpoint(each)}")), "--yes", *options
+    urls = (word for each in sources for word in ("--from", f"memcached://{endpoint(each)}"))
+    return "import", endpoint(target), *urls, "--yes", *options
 
 
 def store(server, keys, value="hello", flags=0, ttl=0):

@@ -131,7 +131,8 @@ def test_statistics(cache):
     say(cache, "stats reset", *(f"ms {key} 0\r\n" for key in "abcdefgh"), "get a z")
     with Connection(cache.memcached) as connection:
         *fields, end = converse(connection, packet(STAT))
-        assert [each.status for each in converse(connection, packet(STAT, b"what"), packet(STAT, b"items"))] == [1, 0]
+        unknown, *items = converse(connection, packet(STAT, b"what"), packet(STAT, b"items"))
+        assert (unknown.status, [(each.status, each.key) for each in items]) == (1, [(0, b"items:1:number"), (0, b"")])
     stats = {each.key.decode(): each.value.decode() for each in fields}
     assert (end.key, end.value) == (b"", b"") and list(stats) == [line.split()[1] for line in say(cache, "stats")[:-1]]
     expected = {"curr_items": 8, "cmd_set": 8, "get_hits": 1, "get_misses": 1, "pointer_size": 64, "pid": cache.process.pid}

@@ -26,7 +26,9 @@ def test_a_file_is_synced_before_its_rename_and_its_folder_after(tmp_path, comma
         paths = {"aclfile": disk.path / "users.acl"} if "aclfile" in directives else {}
         with Server(cores=2, directives={"dir": disk.path, **directives, **paths}) as server:
             wait_for(lambda: is_idle(server), "the first AOF is not written")
-            assert "cluster-enabled" in directives or ask(server, "MSET", "a", 1, "b", 2) == b"OK"
+            # A cluster node may still be saving its first nodes.conf, which SAVECONFIG waits for.
+            first = ("CLUSTER", "SAVECONFIG") if "cluster-enabled" in directives else ("MSET", "a", 1, "b", 2)
+            assert ask(server, *first) == b"OK"
             disk.take_calls()
             assert isinstance(ask(server, *command.split()), bytes)
             wait_for(lambda: is_idle(server), "the job does not end")

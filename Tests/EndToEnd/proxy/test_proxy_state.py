@@ -143,7 +143,8 @@ LIBRARY = "#!lua name=shop\nredis.register_function('version', function() return
 
 
 @pytest.mark.parametrize(("command", "reply"), [
-    (("DBSIZE",), 300), (("FLUSHALL",), b"OK"), (("FUNCTION", "LOAD", "REPLACE", LIBRARY % 2), b"shop")], ids=["DBSIZE", "FLUSHALL", "FUNCTION"])
+    (("DBSIZE",), 300), (("FLUSHALL",), b"OK"), (("FUNCTION", "LOAD", "REPLACE", LIBRARY % 2), b"shop")
+], ids=["DBSIZE", "FLUSHALL", "FUNCTION"])
 def test_a_command_for_all_primaries_reaches_one_that_the_proxy_has_not_seen_yet(cluster, command, reply):
     [first] = cluster.start(1)
     fill(cluster.form(primaries=1).nodes, 300)

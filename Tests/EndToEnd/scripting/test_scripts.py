@@ -405,7 +405,9 @@ def test_scripts_in_a_cluster_and_through_the_proxy(cluster):
             assert connection.command("EVAL", odd, 0).startswith(b"*1\r\n" * 990 + b"*4")
         assert proxy.ask("SCRIPT", "EXISTS", sha) == [1]
         second.ask("SCRIPT", "FLUSH")
-        assert proxy.ask("SCRIPT", "EXISTS", sha) == [0]
+        assert proxy.ask("SCRIPT", "EXISTS", sha) == [1] and proxy.ask("EVALSHA", sha, 1, theirs) == b"1"
+        unseen = first.ask("SCRIPT", "LOAD", "return 8")
+        assert proxy.ask("SCRIPT", "EXISTS", unseen) == [0]
         assert refused(proxy.ask("SCRIPT", "KILL"), "NOTBUSY")
 
     third = cluster.add()

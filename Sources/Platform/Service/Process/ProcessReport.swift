@@ -88,6 +88,8 @@ package enum ProcessReport {
 
     /// Lets this process open so many files. Returns how many it may open, which is less if the system says no.
     package static func raiseDescriptorLimit(to wanted: UInt) -> UInt {
+        // Opens it before clients can take all descriptors.
+        _ = memoryFile
         let resource = __rlimit_resource_t(RLIMIT_NOFILE.rawValue)
         var limit = rlimit()
         unsafe getrlimit(resource, &limit)

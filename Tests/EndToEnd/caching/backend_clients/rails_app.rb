@@ -8,7 +8,8 @@ require "net/http"
 require_relative "rails_store"
 
 MODE, *ARGUMENTS = ARGV.slice!(0..)
-CACHE = store(error_handler: ->(exception:, **) { abort exception.full_message })
+# Each connection that returns to a pool wakes all threads that wait for one, which slows a hundred of them to a crawl on busy CPUs.
+CACHE = store(pool: MODE == "herd" ? 12 : 2, error_handler: ->(exception:, **) { abort exception.full_message })
 if MODE == "herd"
   database, key, requests = ARGUMENTS
   puts(together(requests.to_i) { CACHE.fetch(key) { Net::HTTP.get(URI(database)) } })
