@@ -46,16 +46,8 @@ extension Core where Ring: ~Copyable {
             return
         }
         if state.connections[index].flags.contains(.mayMigrate), migrate(at: event) { return }
-        if !state.sampler.samples.isEmpty, !state.connections[index].carry.isEmpty {
-            state.sampler.noteLater(byteCount: Int(event.count), of: event.socket)
-        }
         state.sampler.receivesLeft &-= 1
-        if state.sampler.receivesLeft == 0 {
-            let time = ring.now()
-            state.sampler.begin(
-                of: state.connections[index], ring.bytes(of: event.buffer, count: Int(event.count)),
-                inTurnOf: state.instant, at: time)
-        }
+        if state.sampler.receivesLeft == 0 || !state.sampler.samples.isEmpty { sample(event) }
         if state.connections[index].flags.contains(.memcached) {
             return receiveMemcached(event)
         } else if state.connections[index].mustCarry {
@@ -64,6 +56,19 @@ extension Core where Ring: ~Copyable {
             parse(event, from: 0)
         }
         if !state.connections[index].carry.isEmpty { receiveLargeArguments(event.socket) }
+    }
+
+    @inline(never)
+    private mutating func sample(_ event: Event) {
+        let index = event.socket.index
+        if !state.connections[index].carry.isEmpty {
+            state.sampler.noteLater(byteCount: Int(event.count), of: event.socket)
+        }
+        guard state.sampler.receivesLeft == 0 else { return }
+        let time = ring.now()
+        state.sampler.begin(
+            of: state.connections[index], ring.bytes(of: event.buffer, count: Int(event.count)),
+            inTurnOf: state.instant, at: time)
     }
 
     /// While a connection is in the middle of a large argument, receives the rest straight into its query buffer and runs the request.

@@ -28,7 +28,7 @@ extension CoreState {
     /// Handles the mail that must come before the requests received in this turn (`PostOffice`, rule 4).
     mutating func drainOlderMail() {
         guard office.collect() else { return }
-        while let message = office.takeDue() {
+        while office.hasDue, let message = office.takeDue() {
             open(message)
             followTime(to: Cycles.now())
         }

@@ -202,6 +202,8 @@ struct PostOffice: ~Copyable {
         due.isEmpty ? nil : due.last { $0.waveMillis != nil }?.waveMillis
     }
 
+    @inline(__always) var hasDue: Bool { !due.isEmpty }
+
     /// The next message that must be handled before all others, and before the requests of this core's clients.
     mutating func takeDue() -> Message? {
         while let next = due.last {
