@@ -219,16 +219,18 @@ extension CoreState {
     /// Sets a request aside if a step holds a key of it at the moment; nil if none does.
     private mutating func waitForLock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard !call.flags.contains(.holdsKeys) else { return nil }
-        let keys = lockKeys(of: call)
-        guard ordering.locks.areLocked(keys) else { return nil }
+        var list = ordering.borrowKeys()
+        defer { ordering.giveBack(&list) }
+        let hasKeys = listLockKeys(of: call, to: &list)
+        guard ordering.locks.areLocked(hasKeys ? list : nil) else { return nil }
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
         let account = replyAccount(index)
         let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
-        let single = HopBatch(origin: id)
+        let single = outbox.smallBatch(for: id)
         single.body.append(call, from: asker, version: connections[index].reply.version)
         single.body.requests[0].needsMemory = needsMemory(index, call)
         single.body.charge(to: account)
-        setAside(single, keys)
+        setAside(single, hasKeys ? list : nil)
         return .goOn
     }
 

@@ -30,7 +30,7 @@ extension CoreState {
     private mutating func setAside(
         at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, _ keys: [Locks.Key]?
     ) {
-        let single = HopBatch(origin: origin)
+        let single = outbox.smallBatch(for: origin)
         if body.requests[index].asker.isShare {
             single.waveTime = now
             beginWait()
@@ -71,23 +71,18 @@ extension CoreState {
         statistics.counters.requestsDelayedByCalls += 1
     }
 
-    /// The keys of a request that runs on this shard alone; nil if it looks at all there are.
-    func lockKeys(of call: borrowing Call) -> [Locks.Key]? {
+    /// Appends the keys of a request that runs on this shard alone. False if it looks at all there are.
+    func listLockKeys(of call: borrowing Call, to list: inout [Locks.Key]) -> Bool {
         let profile = commands.profile(of: call.command)
-        if case .everyShard = profile.route { return nil }
-        if call.command.readsUndeclaredKeys(call.arguments) { return nil }
+        if case .everyShard = profile.route { return false }
+        if call.command.readsUndeclaredKeys(call.arguments) { return false }
         let indices = call.keyIndices
-        guard indices.count > 1 || indices.count == 1 && profile.keys.first == 0 else {
-            return [.init(hash: call.hash.rawValue)]
+        if indices.count > 1 || indices.count == 1 && profile.keys.first == 0 {
+            for index in indices { list.append(.init(hash: shard.hash(call.arguments[index]).rawValue)) }
+        } else {
+            list.append(.init(hash: call.hash.rawValue))
         }
-        return lockKeys(indices, of: call.arguments)
-    }
-
-    private func lockKeys(_ indices: some Sequence<Int>, of arguments: Arguments) -> [Locks.Key] {
-        var keys: [Locks.Key] = []
-        keys.reserveCapacity(indices.underestimatedCount)
-        for index in indices { keys.append(.init(hash: shard.hash(arguments[index]).rawValue)) }
-        return keys
+        return true
     }
 
     /// A request that waited may run; its reply travels alone.

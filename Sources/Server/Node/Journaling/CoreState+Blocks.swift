@@ -57,9 +57,11 @@ extension CoreState {
 
     /// For a command of a transaction that its connection executes: returns the step that holds the command's keys.
     mutating func beginCollecting(forTransactionOf call: borrowing Call) -> Step? {
-        guard !journaling.isCollecting, !effects.isInTransaction,
-            let holder = ordering.locks.holder(of: lockKeys(of: call)?.first)
-        else { return nil }
+        guard !journaling.isCollecting, !effects.isInTransaction else { return nil }
+        var list = ordering.borrowKeys()
+        defer { ordering.giveBack(&list) }
+        let key = listLockKeys(of: call, to: &list) ? list.first : nil
+        guard let holder = ordering.locks.holder(of: key) else { return nil }
         beginCollecting(for: holder.part(of: id))
         return holder
     }

@@ -22,7 +22,7 @@ final class HopBatch: @unchecked Sendable {
     /// A request of so many bytes is worth a batch of its own, to save the copy.
     static let adoptedBytesMin = 32 << 10
 
-    let origin: CoreID
+    var origin: CoreID
     var body = Body()
     /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
     var timeOfHolders: UnixMillis?

@@ -50,6 +50,7 @@ struct Outbox: ~Copyable {
     var spare: [Message] = []
     /// Batches that came back, to be filled again.
     private var pool: [HopBatch] = []
+    private var smallPool: [HopBatch] = []
     /// Cores with something open or queued, each once.
     private var recipients: [CoreID] = []
     private var isRecipient: [Bool]
@@ -62,9 +63,10 @@ struct Outbox: ~Copyable {
     var offered: BytesIdentity?
     private var adopter: (batch: HopBatch, lane: Lane)?
 
-    /// Batches kept for reuse; and small ones, of which each transaction under way has its own, up to the second number.
+    /// Batches kept for reuse. Each transaction under way and each request that waits for a lock has a small one of its own.
     static let (pooledMax, smallPooledMax) = (64, 1024)
-    /// What the batches in the pool hold, and may hold. `maxmemory` does not count it.
+    private static var smallBytesMax: Int { 1024 }
+    /// What the batches in the pools hold, and may hold. `maxmemory` does not count it.
     private var pooledBytes = 0
     var pooledBytesMax = Int.max
 
@@ -189,8 +191,16 @@ struct Outbox: ~Copyable {
 
     /// A batch to fill.
     mutating func emptyBatch() -> HopBatch {
-        guard let batch = pool.popLast() else { return HopBatch(origin: id) }
+        guard let batch = pool.popLast() else { return smallBatch(for: id) }
         pooledBytes &-= batch.body.capacity
+        return batch
+    }
+
+    /// A batch for one request. It ends in the pool of `origin`.
+    mutating func smallBatch(for origin: CoreID) -> HopBatch {
+        guard let batch = smallPool.popLast() else { return HopBatch(origin: origin) }
+        pooledBytes &-= batch.body.capacity
+        batch.origin = origin
         return batch
     }
 
@@ -306,13 +316,13 @@ struct Outbox: ~Copyable {
 
     /// A batch has come back and is of no more use: keeps it for the next turn.
     mutating func recycle(_ batch: HopBatch) {
-        batch.waveTime = nil
-        guard pool.count < Self.pooledMax || pool.count < Self.smallPooledMax && batch.body.capacity <= 1024
-        else { return }
+        (batch.waveTime, batch.timeOfHolders) = (nil, nil)
+        let isSmall = batch.body.capacity <= Self.smallBytesMax
+        guard isSmall ? smallPool.count < Self.smallPooledMax : pool.count < Self.pooledMax else { return }
         batch.body.reset()
         guard case let bytes = pooledBytes &+ batch.body.capacity, bytes <= pooledBytesMax else { return }
         pooledBytes = bytes
-        pool.append(batch)
+        if isSmall { smallPool.append(batch) } else { pool.append(batch) }
     }
 
     private mutating func address(_ recipient: CoreID) {
