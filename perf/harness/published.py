@@ -103,8 +103,6 @@ def _under_bound(result: Result, server: str, metric: str = P99) -> str:
     rate = crossing(curve)
     if rate == math.inf:
         return f"over {max(curve):,}"
-    if not rate and (later := crossing({each: micros for each, micros in curve.items() if each > min(curve)})):
-        return f"{min(later, max(curve)) // 10_000 * 10_000:,.0f}, but over 1 ms at {min(curve):,}"
     return f"{rate // 10_000 * 10_000:,.0f}" if rate else f"under {min(curve):,}"
 
 
