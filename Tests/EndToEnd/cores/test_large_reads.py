@@ -21,7 +21,7 @@ MIB = 1 << 20
 LIMIT, CHUNKS = 192 * MIB, 128
 # What the manual advises for that limit.
 CONTAINER = LIMIT * 4 // 3
-READERS, BATCH = 12, 24
+READERS, BATCH = 16, 24
 GETKQ = 0x0D
 
 

@@ -83,7 +83,8 @@ extension CoreMemory {
         }
         compaction.committedBytesOfOthers = whole.others.committed
         let left = max(0, limit - committedBytesOfAll(with: shard)) / coreCount
-        shard.limitSpare(to: max(64 << 10, limit / 64 / coreCount), ahead: left)
+        // Only a part of it, because clients' buffers have a claim to the same room and cannot use these pages.
+        shard.limitSpare(to: max(64 << 10, limit / 64 / coreCount), ahead: left / 4)
     }
 
     // MARK: Log lines about a long pass
