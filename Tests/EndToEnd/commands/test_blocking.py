@@ -264,17 +264,23 @@ MOVES = {
     "script without keys": "EVAL redis.call('LMOVE','c','b','LEFT','LEFT') 0",
     "script in a transaction": "MULTI;EVAL redis.call('LMOVE',KEYS[1],KEYS[2],'LEFT','LEFT') 2 c b;EXEC",
 }
+# The last reply of each.
+MOVED = {
+    "command": b"x", "transaction": [b"x"], "watching transaction": [b"x"], "transaction across cores": [b"x", 0],
+    "transaction that locks": [b"x", 0], "script": None, "script without keys": None, "script in a transaction": [None],
+}
 # Requests that find nothing if the waiter has been served, and their replies.
 LOOKS = {"LMPOP 2 a b LEFT": None, "EXISTS a b": 0, "DEL a b": 0, "MULTI;LLEN a;LLEN b;EXEC": [0, 0], "LPOP b": None}
 
 
 @pytest.mark.parametrize("move", MOVES)
-@pytest.mark.parametrize("push", ["RPUSH c x", "EVAL redis.call('RPUSH',ARGV[1],'x') 0 c"], ids=["at once", "behind a lock"])
+@pytest.mark.parametrize("push", ["RPUSH c x", "EVAL return(redis.call('RPUSH',ARGV[1],'x')) 0 c"], ids=["at once", "behind a lock"])
 def test_a_write_serves_waiters_before_the_next_request(node, block, push, move):
     for look, nothing in [*LOOKS.items()] * 8:
         waiter = block(node, "BLPOP b 0")
         with node.connect() as client:
             replies = client.pipeline([line.split() for line in f"{push};{MOVES[move]};{look}".split(";")])
+        assert replies[0] == b":1\r\n" and parse(replies[len(MOVES[move].split(";"))]) == MOVED[move]
         assert parse(replies[-1]) == nothing, look
         assert reply(waiter) == [b"b", b"x"]
 
