@@ -276,7 +276,7 @@ def inputs(result: Result) -> str:
         ["`s`: CPU per `SET` of 64 B with a replica, µs", *(f"{load.replicated_set_micros:.2f}" for load in loads)],
         ["`m`: resident bytes per key beyond key and value, with a TTL", *(f"{load.key_overhead_bytes:.0f}" for load in loads)],
     ]
-    source = f"From [perf/docs/results.md](../perf/docs/results.md), measured on {_machine(result)}."
+    source = f"From [perf/docs/results.md](results.md), measured on {_machine(result)}."
     return f"{_table(['Input', *LOADS.values()], rows)}\n\n{source}"
 
 
@@ -312,7 +312,7 @@ def chart(result: Result) -> str:
 PAGES = {
     "README.md": {"headline": headline},
     "docs/performance.md": {"peaks": peaks, "ratios": ratios, "latency": latency, "mixed": mixed},
-    "docs/capacity.md": {"inputs": inputs, "bound": bound, "example": example},
+    "perf/docs/capacity.md": {"inputs": inputs, "bound": bound, "example": example},
     "perf/docs/results.md": {"figures": lambda result: table.whole(result, has_targets=False)},
 }
 

@@ -104,4 +104,4 @@ def test_the_pages_and_the_chart_show_the_samples(tmp_path):
     else:
         pytest.fail("docs/performance.md has no ratios")
     [micros] = result.values("headline-cores", "64 B, pipeline 16, core ports", "coronet", "cpuMicrosPerOperation").values()
-    assert f" {micros:.2f} |" in (tmp_path / "docs/capacity.md").read_text()
+    assert f" {micros:.2f} |" in (tmp_path / "perf/docs/capacity.md").read_text()
