@@ -6,9 +6,11 @@ import pickle
 from collections.abc import Callable, Sequence
 from typing import Any, ParamSpec, TypeVar, cast
 
+import redis
+
 from .fetching import afetch, fetch, in_thread
 from .formats import Format
-from .server import Server
+from .server import UNLIMITED, Server
 from .terms import Serializer, Tags, Terms, tag_names
 
 P = ParamSpec("P")
@@ -24,6 +26,13 @@ class Cache:
     def __init__(
         self, url: str | Sequence[str] = "redis://127.0.0.1:6379", *, prefix: str = "", serializer: Serializer = pickle, **options: Any
     ) -> None:
+        if options.get("decode_responses"):
+            raise ValueError("decode_responses would corrupt cached values")
+        options = {"socket_connect_timeout": 1, "socket_timeout": 6, **options}
+        # A blocking pool allocates a place for each connection in advance.
+        pool_class = options.get("connection_pool_class" if options.get("cluster") else "pool_class", redis.ConnectionPool)
+        if not issubclass(pool_class, redis.BlockingConnectionPool):
+            options.setdefault("max_connections", UNLIMITED)
         self._server, self._prefix, self._serializer = Server(url, **options), prefix, serializer
 
     def get_or_set(self, key: str, loader: Callable[[], T], *, ttl: float | None, stale: float = 0, tags: Tags = ()) -> T:

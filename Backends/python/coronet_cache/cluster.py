@@ -4,6 +4,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 import redis
+from redis.client import NEVER_DECODE
 from redis.cluster import PRIMARY, ClusterNode
 from redis.connection import parse_url
 from redis.exceptions import SlotNotCoveredError
@@ -76,7 +77,7 @@ class _Cluster(redis.RedisCluster):
         asked: Any = self.nodes_manager.default_node
         connection: Any = self.get_redis_connection(asked)
         # In two words, the command gets its reply unparsed, whatever the version of redis-py.
-        for shard in connection.execute_command("CLUSTER", "SHARDS"):
+        for shard in connection.execute_command("CLUSTER", "SHARDS", **{NEVER_DECODE: True}):
             for node in map(_fields, _fields(shard)[b"nodes"]):
                 if node[b"role"] == b"master" and node[b"health"] == b"online":
                     ports = [node.get(b"port"), node.get(b"tls-port")]
@@ -115,7 +116,7 @@ class _Membership:
 
     def _listed(self, connection: Any) -> dict[bytes, Address]:
         connection.send_command("CLUSTER", "SLOTS")
-        nodes = [node for _, _, *shard in connection.read_response() for node in shard]
+        nodes = [node for _, _, *shard in connection.read_response(disable_decoding=True) for node in shard]
         remap = self._options.get("address_remap") or (lambda address: address)
         return {name: remap((host.decode() if host else connection.host, port)) for host, port, name, *_ in nodes}
 

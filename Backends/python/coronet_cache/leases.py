@@ -10,6 +10,7 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
+from .link import lost_replies
 from .recovery import Command
 from .server import Server
 from .terms import Terms
@@ -91,13 +92,21 @@ class Load:
         self.payload = None
         self._ask("REFRESH")
 
-    def _ask(self, *options: str) -> tuple[bytes | None, bytes | None]:
+    def _ask(self, *options: str, may_repeat: bool = True) -> tuple[bytes | None, bytes | None]:
         """The state, and the value unless this caller is to load it."""
         if self._is_released:
             return None, None
+        lost_before = lost_replies.get()
         # A lease whose token never arrives is voided. At worst, another's load is not stored.
         reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=voiding)
         state, payload, token = reply or (None, None, None)
+        # A client with `decode_responses` gives strings.
+        if isinstance(state, str):
+            state = state.encode()
+        if may_repeat and lost_replies.get() != lost_before and state in (b"busy", b"stale"):
+            # The client has repeated the request, so the holder may be its first attempt.
+            self.server.insist(*voiding(self.key))
+            return self._ask(*options, may_repeat=False)
         if token is None:
             return state, payload
         if self._loop_thread is not None:
@@ -116,7 +125,7 @@ class Load:
     def _is_shard_down(self) -> bool:
         """A proxy with --miss-after-ms answers `busy` for a shard that it cannot reach, also to PEEK, which a node never does."""
         reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, "PEEK")
-        if not reply or reply[0] != b"busy":
+        if not reply or reply[0] not in (b"busy", "busy"):
             return False
         self.server.recovery.deliver(voiding(self.key))
         return True
@@ -144,12 +153,13 @@ class Load:
             return False
         for key, server in held.items():
             server.attempt("SET", key + AWAITS_SUFFIX, self.key, "PX", AWAITS_MILLIS)
-        key = self.key
+        encode = self.server.client.get_encoder().encode
+        awaited = encode(self.key)
         for _ in range(CYCLE_LENGTH_MAX):
             # GET could wait under a `stampede-prefix`.
-            key = (self.server.attempt("GETRANGE", key + AWAITS_SUFFIX, 0, -1) or b"").decode(errors="replace")
-            if not key or key in held:
-                return bool(key)
+            awaited = encode(self.server.attempt("GETRANGE", awaited + encode(AWAITS_SUFFIX), 0, -1) or b"")
+            if not awaited or awaited in map(encode, held):
+                return bool(awaited)
         return False
 
     def store(self, payload: Any, terms: Terms) -> bool:

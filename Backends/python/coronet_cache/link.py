@@ -1,11 +1,29 @@
 """The sockets, locks and threads through which one process reaches the cache."""
 
+import contextvars
+import copy
 import threading
 from collections.abc import Callable
 from typing import Any
 
+import redis
+
 from . import cluster as clusters
 from .recovery import Command, Recovery
+
+# How many replies this thread or task has lost.
+lost_replies = contextvars.ContextVar("coronet_lost_replies", default=0)
+
+
+class Client(redis.Redis):
+    """With `retry` and similar options, redis-py repeats a command without telling its caller. `lost_replies` shows it."""
+
+    def parse_response(self, connection: Any, command_name: Any, **options: Any) -> Any:
+        try:
+            return super().parse_response(connection, command_name, **options)  # type: ignore[no-untyped-call]
+        except (redis.ConnectionError, redis.TimeoutError):
+            lost_replies.set(lost_replies.get() + 1)
+            raise
 
 
 class Link:
@@ -16,6 +34,12 @@ class Link:
         self.recovery = Recovery(self.send, self._node_name, lease_seconds)
         self._client: Any = None
         self._lock = threading.Lock()
+
+    def with_own_client(self) -> "Link":
+        """The copy shares `recovery`, whose threads keep using this link's client."""
+        link = copy.copy(self)
+        link._client = None
+        return link
 
     @property
     def has_client(self) -> bool:
@@ -38,6 +62,7 @@ class Link:
         """The reply to a command on one key."""
         client = self._client or self.client
         if not self._is_cluster:
-            return client.execute_command(*words)
+            # With `cache_config`, older versions of redis-py refuse a cacheable read without `keys`. Hits save the argument's cost.
+            return client.execute_command(*words) if words[0] == "LEASE.GET" else client.execute_command(*words, keys=words[1:2])
         # With a named node, redis-py follows redirections but does not retry, which would multiply a time-out.
         return client.execute_command(*words, target_nodes=clusters.node_of(client, words[1]))

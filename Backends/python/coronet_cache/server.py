@@ -1,5 +1,6 @@
 """The connection to a node, a proxy or a cluster."""
 
+import copy
 import os
 import socket
 import threading
@@ -10,12 +11,14 @@ from typing import Any
 import redis
 
 from . import cluster as clusters
-from .link import Link
+from .link import Client, Link
 from .recovery import CACHE_ERRORS, Command, Recovery, is_stall, logger
 from .terms import millis
 
 INVALIDATION_ATTEMPTS = 3
 INVALIDATION_PAUSE_SECONDS = 0.1
+# As `max_connections`. A connection is taken for one command, so the number of threads bounds such a pool.
+UNLIMITED = 2**31
 
 
 class Server:
@@ -27,14 +30,18 @@ class Server:
             raise ValueError("the cache needs at least one URL")
         if not 0 < lease <= 3600 or wait < 0:
             raise ValueError("lease must be above 0 and at most 3600 seconds, and wait must not be negative")
-        if options.get("decode_responses"):
-            raise ValueError("decode_responses would corrupt cached values")
         self.is_cluster, self.wait, self._lease = cluster, wait, lease
         # Encoded once, since every hit sends it.
         self.lease_millis = b"%d" % millis(lease)
-        # A connection is taken for one command, so the number of threads bounds the pool.
-        self._options = {"socket_connect_timeout": 1, "socket_timeout": 6, "max_connections": 2**31, **options}
+        self._options = options
         self._links: dict[object, Link] = {}
+        self._origin: Server | None = None
+
+    def with_own_pool(self) -> "Server":
+        """A copy with connections of its own, which close when it is collected. Both still know when the other has met a stall."""
+        server = copy.copy(self)
+        server._links, server._origin = {}, self
+        return server
 
     @property
     def _link(self) -> Link:
@@ -43,7 +50,10 @@ class Server:
         A lock from before either can block for ever, so the first use afterwards makes a new link.
         """
         runtime = (os.getpid(), threading.Lock, socket.socket)
-        return self._links.get(runtime) or self._links.setdefault(runtime, Link(self._connect, self.is_cluster, self._lease))
+        return self._links.get(runtime) or self._links.setdefault(runtime, self._new_link())
+
+    def _new_link(self) -> Link:
+        return Link(self._connect, self.is_cluster, self._lease) if self._origin is None else self._origin._link.with_own_client()
 
     @property
     def client(self) -> Any:
@@ -58,9 +68,7 @@ class Server:
             return clusters.connect(self.urls, self._options)
         options = dict(self._options)
         pool_class = options.pop("pool_class", redis.ConnectionPool)
-        if issubclass(pool_class, redis.BlockingConnectionPool) and options["max_connections"] == 2**31:
-            del options["max_connections"]
-        return redis.Redis(connection_pool=pool_class.from_url(self.urls[0], **options))
+        return Client(connection_pool=pool_class.from_url(self.urls[0], **options))
 
     def attempt(self, *words: Any, if_lost: Callable[[str], Command] | None = None) -> Any:
         """The reply to a command on one key that the application can do without. A failure is logged, and gives None.
@@ -119,5 +127,5 @@ def _may_have_run(error: Exception) -> bool:
     if isinstance(error, redis.ResponseError):
         # Any other error reply is a refusal, except that the proxy also gives up on commands that it has forwarded.
         return "may or may not have run" in str(error) or "the proxy gave up" in str(error)
-    # Only its message tells a failure to connect from a connection that broke.
-    return " connecting to " not in str(error)
+    # Only its message tells a failure to connect, or a pool without a free connection, from a connection that broke.
+    return not any(text in str(error) for text in (" connecting to ", "Too many connections", "No connection available"))

@@ -107,6 +107,11 @@ def test_removals_and_client_errors_end_what_they_should(cache, django):
     check_python(django, "django_removals.py", *cache[1], "quick")
 
 
+def test_options_mean_what_they_do_in_djangos_backend(start, django, tmp_path_factory):
+    path = tmp_path_factory.mktemp("unix") / "socket"
+    check_python(django, "django_options.py", f"redis://127.0.0.1:{start({'unixsocket': str(path)}).port}", path)
+
+
 @pytest.mark.parametrize("start_up", ["direct", "fork"])
 @pytest.mark.parametrize("host", ["wsgi", "threads", "asgi", "gevent"])
 def test_the_applications_code_runs_as_under_djangos_backend(node1, django, tmp_path, host, start_up):

@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import importlib
+import json
 import threading
 import types
 import uuid
@@ -139,6 +140,14 @@ def test_another_cluster_at_a_known_address_is_used_only_once_the_own_one_is_gon
         wait_for(lambda: is_cached(cache, "again"))
 
 
+def test_django_decodes_the_responses_of_a_cluster(package, cluster):
+    options = {"cluster": True, "decode_responses": True, "serializer": json, "socket_connect_timeout": 60, "socket_timeout": 60}
+    backend = importlib.import_module("coronet_cache.django").CoronetCache(url(form(cluster, 1, 1)[0]), {"OPTIONS": options})
+    assert [backend.get_or_set("key", value) for value in ("row", "other")] == ["row", "row"]
+    backend.clear()
+    assert not backend.has_key("key")
+
+
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_every_call_follows_a_slot_that_moves_to_a_node_without_slots(package, cluster, caplog, protocol):
     old, new = form(cluster, 1, 1)[0], cluster.add({"cluster-node-timeout": 600_000}, cores=1)
@@ -171,6 +180,19 @@ def test_every_call_follows_a_slot_that_moves_to_a_node_without_slots(package, c
         assert backend().get_or_set(FIRST, lambda remove=remove: [remove(), "old"][1]) == "old"
         assert not backend().has_key(FIRST)
     assert not [record for record in caplog.records if record.name == "coronet_cache" and record.threadName != "coronet-cache-recovery"]
+
+
+@pytest.mark.parametrize("options, query", [({"max_connections": 1}, ""), ({}, "?max_connections=1&client_name=shop")])
+def test_the_requests_on_a_cluster_do_not_share_djangos_limit_of_connections(package, cluster, options, query):
+    node = form(cluster, 1, 1)[0]
+    params = {"OPTIONS": {"cluster": True, "socket_connect_timeout": 60, "socket_timeout": 60, **options}}
+    first, second = (importlib.import_module("coronet_cache.django").CoronetCache(url(node) + query, params) for _ in range(2))
+    first.set("key", "row")
+    client = first._cache.get_client()
+    pool = client.get_redis_connection(client.get_default_node()).connection_pool
+    with contextlib.ExitStack() as stack:
+        stack.callback(pool.release, pool.get_connection())
+        assert second.get("key") == "row"
 
 
 def test_a_coroutines_own_code_stays_in_its_task(package, node1):

@@ -1,6 +1,7 @@
 """Django's Redis backend with leases and tags. Both store values alike, so they can share a cache."""
 
 import inspect
+import re
 import threading
 from collections.abc import Iterable
 from typing import Any
@@ -10,15 +11,18 @@ from django.core.cache.backends.base import DEFAULT_TIMEOUT
 from django.core.cache.backends.redis import RedisCache, RedisCacheClient
 from django.core.exceptions import SynchronousOnlyOperation
 from django.db import transaction
-from django.utils.module_loading import import_string
 
 from ..leases import Running
 from ..recovery import CACHE_ERRORS, logger
-from ..server import Server
+from ..server import UNLIMITED, Server
 from ..terms import Tags, Terms, tag_names
 from .move import Move
 from .steps import Steps, await_with, call_with, current, in_turn
 from .value import Value
+
+# The default of redis-py 8. Earlier versions wait for ever, so that a hung cache would never be noticed.
+SOCKET_TIMEOUT_SECONDS = 5
+_LIMIT_IN_URL = re.compile(r"(?<=[?&])max_connections=[^&]*&?")
 
 # Django makes a backend and a serializer for each thread and each asynchronous request. Those with equal settings share a server.
 _servers: list[tuple[Any, Server]] = []
@@ -33,12 +37,23 @@ def _shared_server(urls: list[str], options: dict[str, Any]) -> Server:
 
 
 class _Client(RedisCacheClient):
-    def __init__(self, servers: list[str], serializer: Any = None, stale: float = 0, **options: Any) -> None:
-        super().__init__(servers, serializer)
-        for name in ("pool_class", "parser_class"):
-            if isinstance(options.get(name), str):
-                options[name] = import_string(options[name])
-        self.server, self.serializer, self.stale = _shared_server(list(servers), options), self._serializer, stale
+    """Django gives each backend a pool, so a pool's limit is never the process's. Settings that can set a limit get that here too.
+
+    Without them nothing tells the pools apart, and one unlimited pool saves each ASGI request a new connection. A cluster's client
+    is always shared, since a new one reads the topology, so it gets no limit. Only its own `connection_pool_class` keeps one.
+    """
+
+    def __init__(self, servers: list[str], stale: float = 0, **options: Any) -> None:
+        super().__init__(servers, **options)
+        self.serializer, self.stale = self._serializer, stale
+        urls, settings = list(servers), {"socket_timeout": SOCKET_TIMEOUT_SECONDS, "pool_class": self._pool_class, **self._pool_options}
+        is_limited = options.get("pool_class") or options.get("max_connections") or any(map(_LIMIT_IN_URL.search, urls))
+        if is_limited and not options.get("cluster"):
+            self.server = _shared_server(urls, settings).with_own_pool()
+        elif "connection_pool_class" in options:
+            self.server = _shared_server(urls, settings)
+        else:
+            self.server = _shared_server([_LIMIT_IN_URL.sub("", url) for url in urls], {**settings, "max_connections": UNLIMITED})
 
     def get_client(self, key: str | None = None, *, write: bool = False) -> Any:
         return self.server.client

@@ -49,7 +49,8 @@ class Value(Steps):
             return False
         if not load.store(payload, Terms(timeout, terms.stale, terms.tags)):
             return False
-        load.payload = load.server.client.get_encoder().encode(payload)
+        encoder = load.server.client.get_encoder()
+        load.payload = encoder.decode(encoder.encode(payload))
         return True
 
     def _read_back(self, key: str, default: Any) -> Any:
