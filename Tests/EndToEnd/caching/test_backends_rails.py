@@ -80,6 +80,10 @@ def test_an_application_observes_what_it_would_with_the_stock_store(ruby, locati
     run(ruby, tmp_path, "rails_stock.rb", *location, url(node1))
 
 
+def test_options_mean_what_they_do_in_the_stock_store(ruby, start, tmp_path):
+    run(ruby, tmp_path, "rails_options.rb", url(start()), "node")
+
+
 def test_every_removal_stops_a_load_and_wrapped_clients_keep_their_keys(ruby, location, tmp_path):
     run(ruby, tmp_path, "rails_removal.rb", *location)
 

@@ -1,24 +1,24 @@
 # frozen_string_literal: true
 
 module Coronet
-  # Middleware for redis-client, which is underneath redis-rb 5. That client and its cluster client repeat a command after a
-  # connection error without telling the caller. Inside `track` the errors are recorded, and a node that has timed out is not
-  # waited for again. Other commands are not affected.
+  # With `reconnect_attempts`, and in a cluster, the client repeats a command after a connection error without telling the caller.
+  # The first attempt may have got a lease, so inside `track` the errors are recorded. Other commands are not affected.
   module Attempts
-    HIDDEN = ::Redis::VERSION.to_i >= 5
-
     # Fills `errors` with the last connection error of each address. An error of a request is kept over one of connecting.
-    def self.track(errors)
-      Thread.current[:coronet_attempts] = errors
+    #
+    # redis-rb 5 repeats by default, which would double the time that a hung node costs. So unless the caller is `patient`, it does
+    # not wait again for a node that has timed out.
+    def self.track(errors, patient: false)
+      Thread.current[:coronet_attempts] = [errors, patient]
       yield
     ensure
       Thread.current[:coronet_attempts] = nil
     end
 
     def self.watch(config)
-      errors = Thread.current[:coronet_attempts]
+      errors, patient = Thread.current[:coronet_attempts]
       earlier = errors[[config.host, config.port]] if errors && !errors.empty?
-      raise earlier if earlier && Failure.timeout?(earlier)
+      raise earlier if earlier && !patient && Failure.timeout?(earlier)
 
       yield
     rescue ::RedisClient::ConnectionError => e
@@ -26,10 +26,24 @@ module Coronet
       raise
     end
 
-    def connect(config) = Attempts.watch(config) { super }
-    def call(_command, config) = Attempts.watch(config) { super }
-    def call_pipelined(_commands, config) = Attempts.watch(config) { super }
+    # For redis-client, which is underneath redis-rb 5.
+    module Middleware
+      def connect(config) = Attempts.watch(config) { super }
+      def call(_command, config) = Attempts.watch(config) { super }
+      def call_pipelined(_commands, config) = Attempts.watch(config) { super }
+    end
+
+    # For the client of redis-rb 4, which makes each read and write in `io`.
+    module Connection
+      def io
+        super
+      rescue ::Redis::BaseConnectionError => e
+        errors, = Thread.current[:coronet_attempts]
+        errors[[host, port]] = e if errors
+        raise
+      end
+    end
+
+    ::Redis::VERSION.to_i >= 5 ? ::RedisClient.register(Middleware) : ::Redis::Client.prepend(Connection)
   end
 end
-
-RedisClient.register(Coronet::Attempts) if Coronet::Attempts::HIDDEN

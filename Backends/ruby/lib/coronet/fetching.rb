@@ -115,10 +115,23 @@ module Coronet
     # The steps of Rails's store.
 
     # Rails would delete or rewrite an expired entry, which is its own way to have one caller reload it. That would end the lease.
-    def handle_expired_entry(entry, _key, _options)
+    def handle_expired_entry(entry, key, options)
       return super unless @load
+      return entry unless entry&.expired?
+      return entry if in_grace?(entry, options) && @load.reloaded_elsewhere?(key)
 
-      entry unless entry&.expired?
+      @load.del(key)
+      nil
+    end
+
+    # Rails's `read` would delete an expired entry. That would end the lease of its reload, and take it from those whom
+    # `race_condition_ttl` lets have it. The server removes it in the end.
+    def read_entry(key, **)
+      entry = super
+      return entry if @load || !entry&.expired?
+
+      local_cache&.delete_entry(key)
+      nil
     end
 
     # While another caller reloads an expired entry, it is served for `race_condition_ttl`.
@@ -126,9 +139,11 @@ module Coronet
       entry = super
       return entry unless entry && @load&.stale&.key?(payload) && entry.expired?
 
-      entry.expires_at = nil if Time.now.to_f - entry.expires_at <= @load.options[:race_condition_ttl].to_f
+      entry.expires_at = nil if in_grace?(entry, @load.options)
       entry
     end
+
+    def in_grace?(entry, options) = Time.now.to_f - entry.expires_at <= options[:race_condition_ttl].to_f
 
     # Building an event that nobody hears would cost a hit more than its lease does.
     def instrument(operation, key, options = nil)

@@ -83,6 +83,8 @@ module Coronet
     attr_accessor :clean
     # Rails has written the loader's result, whether or not that was stored.
     attr_accessor :written
+    # Rails has found the entry expired, and takes it for removed.
+    attr_writer :expired
 
     def initialize(key, link)
       @key = key
@@ -117,13 +119,17 @@ module Coronet
     def offer = (@payload unless @token)
 
     # Rails cannot use the payload. The version and the expiry are inside the entry, so the server's hit can be a miss.
-    def reject = @rejected = @payload
+    # A payload that has arrived since is not rejected with it, because Rails has yet to see that.
+    def reject = (@rejected = @payload if @rejected.nil?)
 
     # Rails is to read the key again.
     def forget = @rejected = nil
 
     # There is an entry that Rails has not seen, and that is not known to be stale.
     def changed? = !@payload.nil? && @payload != @rejected && !(@token && @rejected.nil?)
+
+    # The key has an entry that Rails cannot use but has left in place, such as one of another version.
+    def occupied? = !@payload.nil? && @payload == @rejected && !@expired
 
     # Another caller is loading the key, and this one waits for it.
     def awaited? = !@state.nil? && @token.nil? && !@given_up && !changed?

@@ -14,14 +14,15 @@ module Coronet
     # For how long a caller waits for the loads of others.
     attr_reader :wait_seconds
 
-    # `redis` returns the store's client or pool, and `foreign` says that the application's code makes the clients. The block gets
-    # the name of a command and its error.
-    def initialize(redis, lease_seconds, wait_seconds, foreign, &reporter)
+    # `redis` returns the store's client or pool, and `foreign` says that the application's code makes the clients. With `patient`,
+    # the client may repeat a command that has timed out. The block gets the name of a command and its error.
+    def initialize(redis, lease_seconds, wait_seconds, foreign:, patient:, &reporter)
       @source = redis
       @lease_seconds = lease_seconds
       @lease_millis = (lease_seconds * 1000).ceil.to_s.b.freeze
       @wait_seconds = wait_seconds
       @foreign = foreign
+      @patient = patient
       @reporter = reporter
       @lock = Mutex.new
       @recoveries = []
@@ -44,24 +45,24 @@ module Coronet
       end
 
       began = Process.clock_gettime(Process::CLOCK_MONOTONIC)
-      errors = {} if Attempts::HIDDEN
+      errors = {}
       reply = error = nil
       begin
         with_node(key) do |node|
           next if (skipped = !@recoveries.empty? && outage(key))
 
-          reply = errors ? Attempts.track(errors) { transmit(node, words, pipeline) } : transmit(node, words, pipeline)
+          reply = Attempts.track(errors, patient: @patient) { transmit(node, words, pipeline) }
         rescue *Failure::ALL => e
           error = note_failure(key, e, began)
         end
       rescue *Failure::ALL => e
         error = note_failure(key, e, began)
       end
-      return reply unless skipped || error || errors&.any?
+      return reply unless skipped || error || !errors.empty?
 
       # A rejected command that a pipeline raises hides the replies of the others.
       hidden = pipeline && error && Failure.rejected?(error)
-      yield if block_given? && (hidden || [*errors&.values, *error].any? { |each| Failure.reply_lost?(each) })
+      yield if block_given? && (hidden || [*errors.values, *error].any? { |each| Failure.reply_lost?(each) })
       report(words.first, error || skipped) if error || skipped
       reply
     end

@@ -76,8 +76,24 @@ module Coronet
       keys.map { |key| kept.fetch(key) { @leases[key].offer } }
     end
 
-    # Rails's `read` removes an expired entry. That would end the lease under which it is being replaced.
-    def del(*keys) = @stale_reads ? super : 0
+    # Rails removes an expired entry that it has read. That would end the lease under which it is being replaced.
+    def del(*keys)
+      return super if @stale_reads
+
+      @leases.slice(*keys).each_value { |lease| lease.expired = true }
+      0
+    end
+
+    # An entry from `write` has no soft TTL, so the server calls it a hit after its expiry. Takes its lease unless another caller has it.
+    def reloaded_elsewhere?(key)
+      lease = @leases[key]
+      return false unless lease&.state == "hit"
+
+      lease.reject
+      lease.ask
+      note_stale([lease])
+      lease.state == "stale" && !lease.changed?
+    end
 
     # Rails has called these keys misses. Takes their leases, and returns those that have a new entry, which Rails must read. It waits
     # for other loaders only while it has no lease, so batches never wait for each other.
@@ -191,6 +207,7 @@ module Coronet
     def store_leased(writes, tags, options)
       writes.each { |write| @loading[write.key].written = true }
       writes = writes.select { |write| @loading[write.key].then { |lease| lease.token && (lease.clean || clean?) } }
+      writes = writes.reject { |write| write.unless_exist && @loading[write.key].occupied? }
       arguments = writes.map { |write| [write.payload, *expiry(write, options), *(["TAGS", *tags] if tags.any?)] }
       stored = Lease.store_all(@link, @loading.values_at(*writes.map(&:key)), arguments)
       writes.zip(stored).select(&:last).map(&:first)

@@ -121,6 +121,6 @@ class Batches < Minitest::Test
     Wire.through(->(words) { [:timeout, true] if words[0] == "lease.get" }) { cache.fetch(SecureRandom.hex) { "row" } }
     await_recovery
     cache.fetch(SecureRandom.hex) { "row" }
-    assert_equal [:redis, "LEASE.GET", "PEXPIRE"].product([Thread.current]), calls
+    assert_equal [:redis, :read_entry, "PEXPIRE"].product([Thread.current]), calls
   end
 end

@@ -32,7 +32,9 @@ module ActiveSupport
       include Coronet::Writing
 
       STOCK = superclass
-      private_constant :STOCK
+      # The names under which Rails reports the failures of these commands to `error_handler`.
+      STEPS = { "lease.get" => :read_entry, "get" => :read_entry, "lease.set" => :write_entry, "del" => :delete_entry }.freeze
+      private_constant :STOCK, :STEPS
 
       def self.build_redis(cluster: nil, **options) # :nodoc:
         return super(**options) if cluster.nil? || options[:redis]
@@ -48,7 +50,8 @@ module ActiveSupport
 
         Coronet::Cluster.prepare if options[:cluster]
         Coronet::Clients.check_option(options[:redis]) if options[:redis]
-        @link = Coronet::Link.new(-> { redis }, lease.to_f, wait.to_f, options[:redis]) { |command, error| report(command, error) }
+        clients = { foreign: options[:redis], patient: options.key?(:reconnect_attempts) && !options[:cluster] }
+        @link = Coronet::Link.new(-> { redis }, lease.to_f, wait.to_f, **clients) { |command, error| report(command, error) }
         super(**options)
         # Twins must find the same local cache.
         local_cache_key
@@ -107,7 +110,7 @@ module ActiveSupport
 
       # Rails 6.1 guards against a handler that raises.
       def report(command, error)
-        details = { method: command.upcase, exception: error, returning: nil }
+        details = { method: STEPS.fetch(command) { command.upcase }, exception: error, returning: nil }
         respond_to?(:handle_exception, true) ? handle_exception(**details) : @error_handler&.call(**details)
       end
     end
