@@ -100,6 +100,15 @@ func tests(_ name: String, also: [Target.Dependency] = []) -> Target {
         name: "\(name)Tests", dependencies: [.target(name: name), "TestSupport"] + also, swiftSettings: house)
 }
 
+/// The simulation is a test target, or for `Tests/simulate` a program, which builds without the other tests.
+let simulation: Target =
+    Context.environment["CORONET_SIMULATOR"] == nil
+    ? .testTarget(
+        name: "SimulationTests", dependencies: ["Node"], exclude: ["Simulate.swift"], swiftSettings: house)
+    : .executableTarget(
+        name: "simulate", dependencies: belowFeatures + features + ["Buffers", "Node"],
+        path: "Tests/SimulationTests", exclude: ["SimulationTests.swift"], swiftSettings: house)
+
 let package = Package(
     name: "coronet",
     products: [
@@ -308,7 +317,7 @@ let package = Package(
         tests("Placement"), tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"),
         tests("Replication"),
         tests("ReplicationProtocol"), tests("Scripting"), tests("Service"), tests("Wire"),
-        .testTarget(name: "TidyTests", swiftSettings: house),
+        .testTarget(name: "TidyTests", swiftSettings: house), simulation,
     ]
 )
 

@@ -12,10 +12,12 @@ public struct Call: ~Copyable, ~Escapable {
     public let hash: KeyHash
     /// The database the connection has selected.
     public let database: DatabaseIndex
-    /// The time at which the command happens.
+    /// The time at which the command happens: a key has expired if its deadline is earlier.
     public let now: UnixMillis
     /// Circumstances beyond the arguments.
     public var flags: CallFlags
+    /// How much later than `now` it runs, because it has had to wait. Its TTLs count from then.
+    @usableFromInline package var lateMillis: Int32 = 0
     /// Bytes a string may have at most: `proto-max-bulk-len`.
     public var stringLengthMax: Int
     /// How many databases the node has.
@@ -48,8 +50,10 @@ public struct Call: ~Copyable, ~Escapable {
     @inlinable @inline(__always)
     package init(
         _ command: CommandID, _ arguments: Arguments, hash: KeyHash, database: DatabaseIndex, now: UnixMillis,
-        flags: CallFlags, stringLengthMax: Int, databaseCount: Int, random: UInt64 = 0, maxMemory: Int
+        lateMillis: Int32 = 0, flags: CallFlags, stringLengthMax: Int, databaseCount: Int, random: UInt64 = 0,
+        maxMemory: Int
     ) {
+        self.lateMillis = lateMillis
         self.command = command
         self.arguments = arguments
         self.hash = hash
@@ -108,6 +112,12 @@ extension Call {
         guard let narrow = Int32(exactly: value) else { throw error ?? .outOfIntRange }
         return Int(narrow)
     }
+
+    /// The Unix time in milliseconds at which the call runs. What is left of a TTL is measured from it.
+    var presentMillis: Int64 { now.rawValue &+ Int64(lateMillis) }
+
+    /// The Unix time in milliseconds from which a TTL counts. A TTL that is not positive has to be over at `now`.
+    func start(ofTTL ttl: Int64) -> Int64 { ttl > 0 ? presentMillis : now.rawValue }
 
     /// Whether a key that is to expire then is gone at once. Not where a log is replayed: what follows there may prolong it.
     func isOver(_ deadline: UnixMillis) -> Bool { deadline <= now && !flags.contains(.replays) }

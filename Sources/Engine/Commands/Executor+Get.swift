@@ -61,7 +61,7 @@ extension Executor {
 }
 
 extension ReplyWriter {
-    /// Writes one value of an MGET.
+    /// Writes one value of an MGET, or that of a GET in a transaction.
     @inline(__always)
     mutating func stringOrNull(_ found: EntryID?, in shard: inout Shard) {
         guard let id = found, shard.kind(of: id) == .string else { return null() }

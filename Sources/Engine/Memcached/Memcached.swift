@@ -18,9 +18,10 @@ package enum MemcachedProtocol {
 
     /// When an `exptime` ends, in Unix milliseconds; nil for never. Up to 30 days it counts from now, beyond that it is a
     /// Unix time. A time in the past gives `now`.
-    package static func deadline(of exptime: Int64, now: Int64) -> Int64? {
+    /// - Parameter lateMillis: a relative time counts from so much after `now`.
+    package static func deadline(of exptime: Int64, now: Int64, lateMillis: Int64 = 0) -> Int64? {
         if exptime == 0 { return nil }
         if exptime < 0 { return now }
-        return exptime <= 30 * 86_400 ? now + exptime * 1000 : max(now, min(exptime, 1 << 40) * 1000)
+        return exptime <= 30 * 86_400 ? now + lateMillis + exptime * 1000 : max(now, min(exptime, 1 << 40) * 1000)
     }
 }

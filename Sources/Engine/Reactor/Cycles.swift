@@ -5,10 +5,26 @@ import CShims
 public enum Cycles {
     /// Ticks since some time in the past.
     @inlinable
-    public static func now() -> UInt64 { coronet_cycles() }
+    public static func now() -> UInt64 {
+        #if DEBUG
+            if let simulated { return simulated }
+        #endif
+        return coronet_cycles()
+    }
 
     /// Ticks in a microsecond, at least 1.
-    public static let perMicro: Double = measureRate()
+    public static var perMicro: Double {
+        #if DEBUG
+            if ThreadTime.current != nil { return 1000 }
+        #endif
+        return measuredRate
+    }
+
+    private static let measuredRate = measureRate()
+
+    #if DEBUG
+        @usableFromInline static var simulated: UInt64? { ThreadTime.current?.readCycles() }
+    #endif
 
     /// Microseconds that `cycles` ticks take.
     public static func micros(_ cycles: UInt64) -> Double { Double(cycles) / perMicro }

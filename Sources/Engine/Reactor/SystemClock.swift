@@ -70,6 +70,11 @@ public enum SystemClock {
     public static var threadNanos: UInt64 { UInt64(nanos(CLOCK_THREAD_CPUTIME_ID)) }
 
     private static func nanos(_ clock: clockid_t) -> Int64 {
+        #if DEBUG
+            if let time = ThreadTime.current {
+                return clock == CLOCK_REALTIME ? time.wallNanos : Int64(time.monotonic.nanoseconds)
+            }
+        #endif
         var time = timespec()
         unsafe clock_gettime(clock, &time)
         return Int64(time.tv_sec) &* 1_000_000_000 &+ Int64(time.tv_nsec)

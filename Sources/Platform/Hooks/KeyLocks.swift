@@ -6,6 +6,13 @@ package protocol KeyLocks {
 
     /// Whether a request for the key with this hash would have to wait.
     func isLocked(hash: UInt64) -> Bool
+
+    /// Whether the key with this hash must not be evicted. A key that is only waited for may be.
+    func isInUse(hash: UInt64) -> Bool
+}
+
+extension KeyLocks {
+    package func isInUse(hash: UInt64) -> Bool { isLocked(hash: hash) }
 }
 
 /// For a moment at which no key is in use.

@@ -57,7 +57,7 @@ extension Hashes {
         let hash = try shard.readCollection(.hash, call)
         let fields = try fields(call, from: 2)
         let view = shard.view(of: hash)
-        let origin = call.command == .httl || call.command == .hpttl ? call.now.rawValue : 0
+        let origin = call.command == .httl || call.command == .hpttl ? call.presentMillis : 0
         let unit: Int64 = call.command == .httl || call.command == .hexpiretime ? 1000 : 1
         reply.array(fields.count)
         for index in fields {
@@ -120,7 +120,7 @@ extension Hashes {
         let number = try call.integer(at: index)
         guard number >= 0 else { throw .message("ERR invalid expire time, must be >= 0") }
         let unit: Int64 = inSeconds ? 1000 : 1
-        let origin = isRelative ? call.now.rawValue : 0
+        let origin = isRelative ? call.start(ofTTL: number) : 0
         guard number <= (deadlineMax - origin) / unit else {
             // Valkey allows deadlines beyond the year 10889.
             guard call.flags.contains(.replays) else { throw .expireTime }

@@ -28,7 +28,7 @@ extension Keys {
         let number = try call.integer(at: 2)
         let (time, overflows) = number.multipliedReportingOverflow(by: inSeconds ? 1000 : 1)
         guard !overflows else { throw .expireTime }
-        let (sum, overflowsToo) = time.addingReportingOverflow(isRelative ? call.now.rawValue : 0)
+        let (sum, overflowsToo) = time.addingReportingOverflow(isRelative ? call.start(ofTTL: time) : 0)
         guard !overflowsToo else { throw .expireTime }
         return UnixMillis(rawValue: sum)
     }
@@ -37,7 +37,7 @@ extension Keys {
     static func ttl(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
         guard let id = shard.inspect(call) else { return reply.integer(-2) }
         guard let expiry = shard.expiry(of: id)?.rawValue else { return reply.integer(-1) }
-        let left = max(expiry &- call.now.rawValue, 0)
+        let left = max(expiry &- call.presentMillis, 0)
         switch call.command {
         case .ttl: reply.integer(seconds(left))
         case .pttl: reply.integer(left)

@@ -234,7 +234,7 @@ package enum Leases {
                 throw .syntax
             }
             let millis = try call.integer(at: index + 1)
-            let (time, overflows) = millis.addingReportingOverflow(call.now.rawValue)
+            let (time, overflows) = millis.addingReportingOverflow(call.start(ofTTL: millis))
             guard millis > 0, !overflows else { throw .expireTime }
             if isHard { hard = time } else { soft = time }
         }
@@ -246,7 +246,7 @@ package enum Leases {
     {
         defer { shard.updateObservation() }
         return shard.observation.leases.grant(
-            call.leaseName, slot: call.slot, millis: request.leaseMillis, at: call.now.rawValue,
+            call.leaseName, slot: call.slot, millis: request.leaseMillis + Int64(call.lateMillis), at: call.now.rawValue,
             random: call.random)
     }
 

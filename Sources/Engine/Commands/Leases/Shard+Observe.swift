@@ -6,6 +6,9 @@ extension Shard {
     /// Before every command. Without leases, only sampled commands pay for more than the countdown.
     @inline(__always)
     mutating func observe(_ call: borrowing Call) {
+        #if DEBUG
+            showWitness(call)
+        #endif
         observation.countdown &-= 1
         if observation.countdown <= 0 { examine(call) }
     }

@@ -143,6 +143,9 @@ package struct Plan: Sendable {
         _ call: borrowing Call, keys: [Int], replyRoom: Int = .max, on shard: inout Shard,
         effects: inout EffectLog
     ) -> [(index: Int, image: KeyImage)] {
+        #if DEBUG
+            shard.showWitness(call)
+        #endif
         switch state {
         case .simple: return keys.isEmpty ? [] : MultiKey.gather(call, keys: keys, on: &shard)
         case .failed: return []

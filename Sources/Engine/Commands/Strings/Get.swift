@@ -8,7 +8,7 @@ extension Strings {
     {
         if call.mayBlock, Stampede.intercepts(call, on: &shard, reply: &reply) { return reply.null() }
         guard let id = try shard.readString(call) else { return reply.null() }
-        reply.bulk(shard.value(of: id))
+        reply.stringOrNull(id, in: &shard)
     }
 
     /// GETDEL key

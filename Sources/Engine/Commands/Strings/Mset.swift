@@ -43,6 +43,9 @@ extension MultiKey {
     package static func storePairsForNow(
         _ call: borrowing Call, on shard: inout Shard, appendingTo replaced: inout [Replaced]
     ) -> Bool {
+        #if DEBUG
+            shard.showWitness(call)
+        #endif
         shard.observePairs(call)
         let start = replaced.count
         let isDone = call.forEachPair(in: &shard) { shard, key, hash, value in

@@ -104,7 +104,7 @@ struct SetOptions: BitwiseCopyable {
         guard time > 0, unit == .milliseconds || time <= Int64.max / 1000 else { throw .expireTime }
         if unit == .seconds { time *= 1000 }
         guard isRelative else { return UnixMillis(rawValue: time) }
-        let (sum, overflows) = time.addingReportingOverflow(call.now.rawValue)
+        let (sum, overflows) = time.addingReportingOverflow(call.start(ofTTL: time))
         guard !overflows, sum > 0 else { throw .expireTime }
         return UnixMillis(rawValue: sum)
     }

@@ -162,7 +162,7 @@ enum KeyReceiver {
         guard call.arguments.count >= 6 else { throw .syntax }
         let ttl = try call.integer(at: 5)
         guard ttl >= 0 else { throw .restoreTTL }
-        var (replaces, due) = (false, ttl &+ call.now.rawValue)
+        var (replaces, due) = (false, ttl &+ call.start(ofTTL: ttl))
         for index in 6..<call.arguments.count {
             guard call.arguments[index].spells("replace") || call.arguments[index].spells("absttl") else {
                 throw .syntax

@@ -62,6 +62,9 @@ extension Shard {
     /// Removes the victim. It counts as evicted, not as a change of the data by anybody.
     public mutating func evict(_ victim: Victim) {
         precondition(Table.holds(victim.id, arena.addresses), "a victim was evicted after it moved or went")
+        #if DEBUG
+            showWitness(removalOf: victim.id, in: victim.database.number, deadline: nil)
+        #endif
         if eviction.clock == .history { leaveGhost(of: victim) }
         if removals.isKept { noteRemoval(victim.id, victim.database.number) }
         notify("evicted", .evicted, of: victim.id, in: victim.database.number)

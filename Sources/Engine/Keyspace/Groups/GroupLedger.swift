@@ -12,6 +12,8 @@ struct GroupLedger: ~Copyable {
         var floor = -1
         /// With more bytes than this, writes have to ask first.
         var ceiling = Int.max
+        /// Above so many bytes the core has to look at the group again.
+        var alarm = Int.max
         /// Its bytes on the other shards.
         var elsewhere = 0
         var isLimited = false
@@ -73,7 +75,7 @@ struct GroupLedger: ~Copyable {
         bytes &+= change.bytes
         guard accounts[group].isLimited else { return }
         if accounts[group].isProtected { protected += change }
-        if accounts[group].held.bytes > accounts[group].ceiling { isStrained = true }
+        if accounts[group].held.bytes > accounts[group].alarm { isStrained = true }
         updateProtection(of: group)
         guard !accounts[group].hasChanged else { return }
         accounts[group].hasChanged = true

@@ -166,6 +166,9 @@ extension Shard {
             tagging.counts.keysReclaimed += 1
         } else {
             expired &+= 1
+            #if DEBUG
+                if entry.header.isExpiring { showWitness(removalOf: id, in: database, deadline: entry.expiry) }
+            #endif
             if entry.header.isExpiring { expiredThrough = max(expiredThrough, entry.expiry) }
         }
         discard(id, database, as: isReclaimed ? .deleted : .expired)

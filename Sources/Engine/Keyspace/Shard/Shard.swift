@@ -15,6 +15,9 @@ import Memory
     package var packingLimits = PackingLimits()
     /// For streams that have none of their own yet.
     package var idempotenceLimits = IdempotenceLimits()
+    #if DEBUG
+        package var witness: (any ShardWitness)?
+    #endif
     var loose = LooseBlocks()
     var movedKeys: [MovedKey] = []
     /// How many databases there are.
@@ -50,7 +53,7 @@ import Memory
     /// The latest deadline of a key or field that has been removed because of it. The shard cannot show what it held at that time
     /// or before.
     package internal(set) var expiredThrough = UnixMillis(rawValue: 0)
-    /// While it is not nil, MGET and MCREAD lend large values and add them here.
+    /// While it is not nil, GET, MGET and MCREAD lend large values and add them here.
     package var loans: [PlacedLoan]?
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then
     /// must live until the log says so.

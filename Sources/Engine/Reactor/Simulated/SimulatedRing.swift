@@ -78,7 +78,7 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     public func processorNanos() -> UInt64 { 0 }
 
     /// The world's calendar.
-    public func wallClockNanos() -> Int64 { world.wallClockMillis &* 1_000_000 }
+    public func wallClockNanos() -> Int64 { world.wallClockMillis &* 1_000_000 &+ world.wallClockFraction }
 
     /// Accepts what connects to the listener `index`; the descriptor means nothing here.
     public mutating func listen(on descriptor: Int32, index: Int) {

@@ -26,6 +26,8 @@ public final class SimulatedWorld {
     public private(set) var now: Instant
     /// What the cores' calendars say. Tests may set it back or forward.
     public var wallClockMillis: Int64
+    /// Nanoseconds of the calendar beyond `wallClockMillis`.
+    private(set) var wallClockFraction: Int64 = 0
     /// Chance, for the test too.
     public var random: SimulatedRandom
     /// FNV-1a over every event and every byte sent, with core and time: equal for equal runs.
@@ -68,6 +70,12 @@ public final class SimulatedWorld {
         let nanoseconds = instant.nanoseconds(since: now)
         now = now.advanced(byNanoseconds: nanoseconds)
         wallClockMillis += Int64(nanoseconds / 1_000_000)
+    }
+
+    /// Sets both clocks, for a simulation that keeps the time itself.
+    package func setClocks(_ instant: Instant, wallNanos: Int64) {
+        now = instant
+        (wallClockMillis, wallClockFraction) = wallNanos.quotientAndRemainder(dividingBy: 1_000_000)
     }
 
     /// The earliest deadline that a sleeping core waits for.

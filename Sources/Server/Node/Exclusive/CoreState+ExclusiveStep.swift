@@ -89,6 +89,9 @@ extension CoreState {
             beginStep(index, call, profile, .now)
             return .goOn
         }
+        #if DEBUG
+            shard.showWitness(call, way: .withoutOwner)
+        #endif
         let (loans, source) = (lending.loans, owner(of: call.arguments[1]))
         answer(index, call) { loans.sort(call, of: source, own: &$0, reply: &$1) }
         for core in 0..<coreCount { if let loan = loans[CoreID(core)] { noteUse(of: loan) } }

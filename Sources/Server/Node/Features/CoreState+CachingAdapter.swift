@@ -338,6 +338,9 @@ extension CoreState {
         case .forward: return nil
         case .wait: return stopUntilAnswered(index)
         case .serve(let position):
+            #if DEBUG
+                shard.showWitness(call, way: .withoutOwner)
+            #endif
             let start = beginReply(index)
             caching.copies.serve(position, as: call.command, to: &connections[index].reply)
             shard.countHitOfCopy(of: call.arguments[1])

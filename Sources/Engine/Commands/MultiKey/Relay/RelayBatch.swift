@@ -46,7 +46,7 @@ package struct RelayBatch: ~Copyable {
     /// Finds a key by its hash: linear probing over positions in `keys`, at most half full. -1 is empty.
     private var table: [Int16] = []
     /// What all members use: the time and the limits of the latest.
-    var setting = (now: UnixMillis(rawValue: 0), stringLengthMax: 0, databaseCount: 0, maxMemory: 0)
+    var setting = (now: UnixMillis(rawValue: 0), lateMillis: Int32(0), stringLengthMax: 0, databaseCount: 0, maxMemory: 0)
 
     var progress = Progress()
     var work = RelayVisit()
@@ -110,7 +110,7 @@ package struct RelayBatch: ~Copyable {
         bytes.append(call.arguments.bytes)
         for index in 0..<call.arguments.count { ranges.append(call.arguments.ranges[index]) }
         (cores, isWrite) = (pair, isWrite || writes != .none)
-        setting = (call.now, call.stringLengthMax, call.databaseCount, call.maxMemory)
+        setting = (call.now, call.lateMillis, call.stringLengthMax, call.databaseCount, call.maxMemory)
         return true
     }
 
@@ -181,7 +181,7 @@ package struct RelayBatch: ~Copyable {
     }
 
     /// Before the first visit: the time at which both sides hold their keys.
-    package mutating func setTime(_ now: UnixMillis) { setting.now = now }
+    package mutating func setTime(_ now: UnixMillis, lateMillis: Int32 = 0) { (setting.now, setting.lateMillis) = (now, lateMillis) }
 
     // MARK: When all are done
 

@@ -57,6 +57,9 @@ struct RelayVisit: ~Copyable {
         _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
         on shard: inout Shard, effects: inout EffectLog
     ) -> Step {
+        #if DEBUG
+            shard.showWitness(call, way: .visit)
+        #endif
         reply.version = member.version
         let (start, place, first) = (reply.buffer.count, reply.place(), leaving.count)
         var step = Step.done

@@ -1,0 +1,163 @@
+import Durability
+import Keyspace
+import Wire
+
+@testable import Configuration
+@testable import Node
+@testable import Reactor
+
+/// Judges whether a copy of the data is a state of the history: it has a prefix of each key's versions, and all or nothing of a request.
+struct CopyJudge {
+    private let reference: Reference
+    private let name: String
+    private var states: [Place: KeyState] = [:]
+    /// The earliest version that each key can have.
+    private var earliest: [Place: Int] = [:]
+    /// A snapshot leaves out the keys whose deadlines have passed.
+    private var mayLackExpired: Set<Place>
+    private let wallMillisMax: Int64
+
+    init(_ name: String, of reference: Reference, wallMillisMax: Int64) {
+        (self.name, self.reference, self.wallMillisMax) = (name, reference, wallMillisMax)
+        mayLackExpired = Set(reference.places)
+    }
+
+    /// The copy has come to hold these states, all at once.
+    mutating func take(_ new: [Place: KeyState]) throws(Finding) {
+        for (place, state) in new where states.updateValue(state, forKey: place) != nil && state != .absent {
+            mayLackExpired.remove(place)
+        }
+        var open = reference.places.filter { new[$0] != nil }.map { (place: $0, version: 0, cause: Request?.none) }
+        while let (place, wanted, cause) = open.popLast() {
+            let (versions, known) = (reference.versions[place] ?? [], earliest[place] ?? 0)
+            guard let found = versions[max(wanted, known)...].firstIndex(where: { matches($0.state, place) }) else {
+                let key = reference.space.keys[place.key].name.summary
+                let needed = versions[max(wanted, known)]
+                throw Finding(
+                    .copy,
+                    "\(name) has \(states[place] ?? .absent) in \(key) of database \(place.database), where it needs \(needed.state) "
+                        + "or a later state. That was written by \((needed.request ?? cause).map { "\($0)" } ?? "nobody")")
+            }
+            earliest[place] = found
+            for version in versions[(known + 1)..<(found + 1)] {
+                for sibling in version.siblings where sibling.place != place {
+                    open.append((sibling.place, sibling.version, version.request))
+                }
+            }
+        }
+    }
+
+    private func matches(_ version: KeyState, _ place: Place) -> Bool {
+        let state = states[place] ?? .absent
+        return state == version
+            || state == .absent && mayLackExpired.contains(place) && (0..<wallMillisMax).contains(version.deadline)
+    }
+
+    /// The copy has to hold the end of the history.
+    mutating func requireEnd() throws(Finding) {
+        for place in reference.places { earliest[place] = (reference.versions[place]?.count ?? 1) - 1 }
+        try take(states)
+    }
+
+    mutating func take(_ machine: Machine) throws(Finding) {
+        var all: [Place: KeyState] = [:]
+        for place in reference.places {
+            let key = reference.space.keys[place.key]
+            all[place] = machine.cpus[machine.owner(of: key.name)].core.state.shard.state(of: key, in: place.database)
+        }
+        try take(all)
+    }
+
+    /// Loads a snapshot, and replays the increments block by block.
+    mutating func take(_ files: DataFiles) throws(Finding) {
+        var shard = Machine.makeShard()
+        do throws(RDBReader.Failure) {
+            if let snapshot = files.snapshot { try Self.load(snapshot, into: &shard) }
+        } catch {
+            throw Finding(.copy, "\(name) cannot be loaded: \(error)")
+        }
+        shard.isReplaying = true
+        try take(reference.places, of: &shard)
+        var (database, isInTransaction, words) = (0, false, Set<[UInt8]>())
+        var isForAll = false
+        for command in files.increments.flatMap(Self.commands) {
+            let commandName = String(decoding: command[0], as: UTF8.self).lowercased()
+            switch commandName {
+            case "select": database = Int(String(decoding: command[1], as: UTF8.self)) ?? 0
+            case "multi", "exec": isInTransaction = commandName == "multi"
+            default:
+                let reply = shard.run(command, in: database, flags: .replays)
+                guard reply.errorCode == nil else {
+                    throw Finding(.copy, "\(name) has `\(command.map(\.summary))`, which answers \(reply.summary)")
+                }
+                words.formUnion(command.dropFirst().filter { $0.count < 20 })
+                isForAll = isForAll || ["flushall", "flushdb", "swapdb", "command"].contains(commandName)
+            }
+            guard !isInTransaction else { continue }
+            try take(reference.places.filter { isForAll || words.contains(reference.space.keys[$0.key].name) }, of: &shard)
+            (words, isForAll) = ([], false)
+        }
+    }
+
+    private mutating func take(_ places: [Place], of shard: inout Shard) throws(Finding) {
+        var new: [Place: KeyState] = [:]
+        for place in places { new[place] = shard.state(of: reference.space.keys[place.key], in: place.database) }
+        try take(new)
+    }
+
+    private static func load(_ file: [UInt8], into shard: inout Shard) throws(RDBReader.Failure) {
+        var loader = RDBLoader(fileSize: file.count, coreCount: 1, databaseCount: 16)
+        var store = RDBEntryStore(fileSize: file.count, coreCount: 1)
+        while true {
+            switch try loader.step(1000, with: &store, into: &shard, at: UnixMillis(rawValue: 1)) {
+            case .busy: continue
+            case .needsBytes:
+                let bytes = Array(file[loader.wanted])
+                loader.take(bytes.span.raw)
+            case .done: return
+            }
+        }
+    }
+
+    /// The whole commands at the start of an increment.
+    private static func commands(in file: [UInt8]) -> [[[UInt8]]] {
+        var (commands, start) = ([[[UInt8]]](), 0)
+        while start < file.count {
+            if file[start] == UInt8(ascii: "#"), let end = file[start...].firstIndex(of: 10) {
+                start = end + 1
+                continue
+            }
+            var parser = ReplyParser()
+            guard case .reply(_, let length) = parser.next(file.span.raw.from(start)),
+                let words = (try? Reply(file.span.raw.extracting(start..<start + length)))?.elements
+            else { break }
+            commands.append(words.map { if case .bulk(let word) = $0 { word } else { [] } })
+            start += length
+        }
+        return commands
+    }
+}
+
+/// A snapshot or an AOF as it was on the disk at some time.
+struct DataFiles {
+    var snapshot: [UInt8]?
+    var increments: [[UInt8]] = []
+
+    static func snapshot(on disk: SimulatedDisk) -> DataFiles? {
+        (try? disk.read("\(workingFolder())/dump.rdb", from: 0, count: .max)).map { DataFiles(snapshot: $0) }
+    }
+
+    /// Nil while there is no manifest.
+    static func aof(on disk: SimulatedDisk) throws -> DataFiles? {
+        let folder = "\(workingFolder())/appendonlydir"
+        guard let manifest = try? disk.read("\(folder)/appendonly.aof.manifest", from: 0, count: .max) else { return nil }
+        var files = DataFiles()
+        for line in String(decoding: manifest, as: UTF8.self).split(separator: "\n") where line.hasPrefix("file ") {
+            let words = line.split(separator: " ")
+            guard words[5] != "h" else { continue }
+            let bytes = try disk.read("\(folder)/\(words[1])", from: 0, count: .max)
+            if words[1].hasSuffix(".rdb") { files.snapshot = bytes } else { files.increments.append(bytes) }
+        }
+        return files
+    }
+}

@@ -1,0 +1,25 @@
+/// What the judge has found wrong with a run.
+struct Finding: Error, CustomStringConvertible {
+    enum Rule: String, Sendable {
+        case order = "No serial history explains the order of the requests"
+        case reply = "A reply is not that of the serial history"
+        case early = "A request has run ahead of the clock, or a key has gone before its deadline"
+        case stale = "A request has run at a time before its arrival"
+        case ttl = "A TTL does not count from when its command ran"
+        case oneTime = "A request has run at several times"
+        case copy = "A copy is no state of the history"
+        case message = "A client has not been told of a write"
+        case limit = "A memory limit was passed"
+        case needlessEviction = "Reading has evicted a key"
+        case unanswered = "Something does not end"
+        case leftOver = "Something is left at rest"
+        case gauge = "A gauge of INFO is wrong"
+    }
+
+    let rule: Rule
+    let detail: String
+
+    init(_ rule: Rule, _ detail: String) { (self.rule, self.detail) = (rule, detail) }
+
+    var description: String { "\(rule.rawValue): \(detail)" }
+}

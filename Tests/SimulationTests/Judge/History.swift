@@ -1,0 +1,203 @@
+import Commands
+import Keyspace
+import Reactor
+
+/// What the shards have run and removed, by key and in order. It judges the times as they come.
+///
+/// A shard does not know whose command it runs. So among the unanswered commands on one key, no two have their names in the same letter
+/// case. All capitals are left to the node's own commands.
+final class History {
+    struct Access {
+        let request: Request
+        let writes: Bool
+    }
+
+    let space: KeySpace
+    private let scheduler: Scheduler
+    let memory = MemoryRecord()
+    /// By key.
+    private(set) var accesses: [[Access]]
+    private(set) var removals: [Request] = []
+    private(set) var evictionCount = 0
+    /// The first one of each rule.
+    private(set) var findings: [Finding] = []
+
+    private struct Spelling: Hashable {
+        let name: [UInt8]
+        let key: Int?
+    }
+
+    private var operations: [Spelling: Operation] = [:]
+    private var owners: [ObjectIdentifier: Request] = [:]
+    /// By key: the latest deadline at which it has expired, and when.
+    private var expired: [Int: (deadline: UnixMillis, at: Instant)] = [:]
+    private var events = 0
+
+    /// How far a time may lag, because cores look at the clock only now and then.
+    private static let lagMillisMax: Int64 = 2
+    /// A clock that is set is followed within this time.
+    private static let followNanos: UInt64 = 101_000_000
+
+    init(_ space: KeySpace, _ scheduler: Scheduler) {
+        (self.space, self.scheduler) = (space, scheduler)
+        accesses = space.keys.map { _ in [] }
+    }
+
+    func nextEvent() -> Int {
+        events += 1
+        return events
+    }
+
+    func report(_ found: Finding) {
+        if !findings.contains(where: { $0.rule == found.rule }) { findings.append(found) }
+    }
+
+    /// Reports what `body` throws.
+    func check(_ body: () throws -> Void) {
+        do { try body() } catch { report(error as? Finding ?? Finding(.copy, "the simulated disk has failed: \(error)")) }
+    }
+
+    // MARK: Clients
+
+    /// Gives the commands names that no unanswered command on their keys has. False if there are none.
+    func spell(_ all: [Operation], _ random: inout SimulatedRandom) -> Bool {
+        for (count, operation) in all.enumerated() {
+            let name = operation.words[0]
+            let choices = (1 << min(name.count, 8)) - 1
+            let first = random.below(choices)
+            let isSpelled = (0..<choices).contains { attempt in
+                let mask = 1 + (first + attempt) % choices
+                operation.words[0] = name.enumerated().map { mask >> $0 & 1 == 1 && (65...90).contains($1) ? $1 | 32 : $1 }
+                return operation.words[0] != name && spellings(of: operation).allSatisfy { operations[$0] == nil }
+            }
+            guard isSpelled else {
+                forget(all[..<count])
+                return false
+            }
+            for spelling in spellings(of: operation) { operations[spelling] = operation }
+        }
+        return true
+    }
+
+    private func spellings(of operation: Operation) -> [Spelling] {
+        (operation.keys.isEmpty ? [nil] : operation.keys.map { $0 }).map { Spelling(name: operation.words[0], key: $0) }
+    }
+
+    private func forget(_ all: some Sequence<Operation>) {
+        for operation in all {
+            for spelling in spellings(of: operation) { operations[spelling] = nil }
+            owners[ObjectIdentifier(operation)] = nil
+        }
+    }
+
+    func noteSent(_ request: Request) {
+        (request.sentAt, request.sent) = (nextEvent(), (scheduler.monotonic, scheduler.wallMillis))
+        for operation in request.operations { owners[ObjectIdentifier(operation)] = request }
+    }
+
+    func noteAnswered(_ request: Request) {
+        request.answeredAt = nextEvent()
+        forget(request.operations)
+    }
+
+    // MARK: Shards
+
+    fileprivate func note(_ command: WitnessedCommand, on core: Int, _ shard: borrowing Shard) {
+        scheduler.payForCommand()
+        let keys = command.keys.compactMap { space.numbers[$0] }
+        let operation = keys.isEmpty && !command.keys.isEmpty ? nil : operations[Spelling(name: command.name, key: keys.first)]
+        let request = operation.flatMap { owners[ObjectIdentifier($0)] }
+        memory.sample(shard, of: core, before: request)
+        guard let operation, let request else { return }
+        scheduler.running?.owedNanos += request.costNanos
+        // Only its effect could be judged, and it has none.
+        guard operation.template.isChecked || operation.template.writes else { return }
+        request.ranAt = min(request.ranAt, nextEvent())
+        let all = operation.template.isForWholeShards ? Array(space.keys.indices) : keys
+        let used = all.filter { command.way == .withoutOwner || space.keys[$0].core == core }
+        judgeTime(of: command, operation, request, on: used)
+        operation.time = (command.now, command.lateMillis)
+        for key in used {
+            if command.way == .visit || request.mayBlock { accesses[key].removeAll { $0.request === request } }
+            accesses[key].append(Access(request: request, writes: operation.template.writes))
+        }
+    }
+
+    fileprivate func noteRemoval(of name: [UInt8], in database: Int, deadline: UnixMillis?) {
+        if deadline == nil { evictionCount += 1 }
+        guard let key = space.numbers[name] else { return }
+        let removal = Request(.removal(key: key, database: database, deadline: deadline))
+        removal.ranAt = nextEvent()
+        removals.append(removal)
+        var place = accesses[key].count
+        if let deadline {
+            if deadline.rawValue >= clockRange(since: (scheduler.monotonic, scheduler.wallMillis)).upperBound {
+                report(Finding(.early, "\(name.summary) with the deadline \(deadline.rawValue) at \(scheduler.wallMillis)"))
+            }
+            expired[key] = (deadline, scheduler.monotonic)
+            // The request that has found it expired comes after it.
+            if let last = accesses[key].last?.request, last.operations.contains(where: { $0.time?.now ?? deadline > deadline }) {
+                while place > 0, accesses[key][place - 1].request === last { place -= 1 }
+            }
+        }
+        accesses[key].insert(Access(request: removal, writes: true), at: place)
+    }
+
+    // MARK: Time
+
+    private func judgeTime(of command: WitnessedCommand, _ operation: Operation, _ request: Request, on keys: [Int]) {
+        // A flush looks at no deadline.
+        if operation.template.isForWholeShards, operation.template.writes { return }
+        let (now, start) = (command.now.rawValue, command.now.rawValue + Int64(command.lateMillis))
+        let clock = clockRange(since: request.sent)
+        func fail(_ rule: Finding.Rule, _ detail: String) {
+            report(Finding(rule, "\(request) runs at \(now)+\(command.lateMillis) \(detail)"))
+        }
+        if start > clock.upperBound { fail(.early, "while the clock says \(scheduler.wallMillis)") }
+        if now < clock.lowerBound - 1 { fail(.stale, "but was sent at \(request.sent.wallMillis)") }
+        for other in request.operations where !request.mayBlock {
+            guard let time = other.time, !(other.template.isForWholeShards && other.template.writes) else { continue }
+            if time.now != command.now || other !== operation && time.lateMillis != command.lateMillis {
+                fail(.oneTime, "and has run at \(time.now.rawValue)+\(time.lateMillis)")
+            }
+        }
+        if case .command = request.form, operation.keys.count == 1, operation.template.writes, !request.mayBlock {
+            let stalled = Int64((scheduler.running?.stalledNanos ?? 0) / 1_000_000)
+            let present = clockRange(since: (scheduler.monotonic, scheduler.wallMillis)).lowerBound
+            if start < present - stalled - Self.lagMillisMax { fail(.ttl, "while the clock says \(scheduler.wallMillis)") }
+        }
+        for key in keys {
+            guard let (deadline, at) = expired[key], command.now <= deadline, steps(since: min(at, request.sent.instant)).isEmpty
+            else { continue }
+            fail(.early, "but \(space.keys[key].name.summary) has gone for its deadline \(deadline.rawValue)")
+        }
+    }
+
+    private func steps(since instant: Instant) -> [(at: Instant, from: Int64, to: Int64)] {
+        scheduler.clockSteps.filter { $0.at.advanced(byNanoseconds: Self.followNanos) >= instant }
+    }
+
+    /// The times that a core may have read from the wall clock since an instant.
+    private func clockRange(since start: (instant: Instant, wallMillis: Int64)) -> ClosedRange<Int64> {
+        var (low, high) = (min(start.wallMillis, scheduler.wallMillis), max(start.wallMillis, scheduler.wallMillis))
+        for step in steps(since: start.instant) {
+            let passed = Int64(scheduler.monotonic.nanoseconds(since: step.at) / 1_000_000) + 1
+            (low, high) = (min(low, step.from, step.to), max(high, step.from + passed, step.to + passed))
+        }
+        return low...high
+    }
+}
+
+/// Passes on what one shard does.
+final class Witness: ShardWitness {
+    private unowned let history: History
+    private let core: Int
+
+    init(_ history: History, core: Int) { (self.history, self.core) = (history, core) }
+
+    func willRun(_ command: WitnessedCommand, on shard: borrowing Shard) { history.note(command, on: core, shard) }
+
+    func willRemove(_ key: [UInt8], in database: Int, deadline: UnixMillis?) {
+        history.noteRemoval(of: key, in: database, deadline: deadline)
+    }
+}

@@ -1,0 +1,187 @@
+import Commands
+import Keyspace
+import Wire
+
+/// What a key holds, without the hash fields that have deadlines: those go at different times in each copy.
+struct KeyState: Equatable, CustomStringConvertible {
+    var contents: [Reply] = []
+    var deadline: Int64 = -1
+
+    static let absent = KeyState()
+
+    var description: String { contents.isEmpty ? "nothing" : "\(Reply.array(contents).summary) until \(deadline)" }
+}
+
+/// A key of one database.
+struct Place: Hashable {
+    let key: Int
+    let database: Int
+}
+
+extension Shard {
+    /// Runs a command without a node.
+    @discardableResult
+    mutating func run(
+        _ words: [[UInt8]], in database: Int, at now: UnixMillis = UnixMillis(rawValue: 1), lateMillis: Int32 = 0,
+        flags: CallFlags = [], version: RESPVersion = .v2
+    ) -> Reply {
+        var (bytes, ranges) = ([UInt8](), [ArgumentRange]())
+        for word in words {
+            ranges.append(ArgumentRange(offset: UInt32(bytes.count), length: UInt32(word.count)))
+            bytes += word
+        }
+        let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
+        guard let command = TagRequest.isRecord(arguments) ? .tagApply : CommandTable.find(arguments[0]) else {
+            return .error(Array("ERR unknown command".utf8))
+        }
+        let first = Int(CommandTable.profile(of: command).keys.first)
+        let call = Call(
+            command, arguments, hash: hash(arguments[first < words.count ? first : 0]), database: DatabaseIndex(number: database),
+            now: now, lateMillis: lateMillis, flags: flags, stringLengthMax: 512 << 20, databaseCount: 16, maxMemory: 0)
+        var reply = ReplyWriter(version: version)
+        Executor.execute(call, on: &self, reply: &reply)
+        return (try? Reply(reply.buffer.bytes)) ?? .error(Array("ERR the command has written no reply".utf8))
+    }
+
+    /// Reads at a time at which nothing has expired.
+    mutating func state(of key: KeySpace.Key, in database: Int) -> KeyState {
+        func ask(_ name: String, _ rest: [[UInt8]] = []) -> Reply { run([Array(name.utf8), key.name] + rest, in: database) }
+        func ask(_ name: String, with rest: String...) -> Reply { ask(name, rest.map { Array($0.utf8) }) }
+        let type = ask("TYPE")
+        var contents = [type]
+        switch type.text {
+        case "none": return .absent
+        case "string": contents.append(ask(key.family == .hyperLogLog ? "PFCOUNT" : "GET"))
+        case "list": contents.append(ask("LRANGE", with: "0", "-1"))
+        case "set": contents.append(ask("SMEMBERS").unordered)
+        case "zset": contents.append(ask("ZRANGE", with: "0", "-1", "WITHSCORES"))
+        case "stream": contents.append(ask("XRANGE", with: "-", "+"))
+        default:
+            for case .bulk(let field) in ask("HKEYS").unordered.elements ?? []
+            where ask("HPEXPIRETIME", [Array("FIELDS".utf8), [49], field]) == .array([.integer(-1)]) {
+                contents += [.bulk(field), ask("HGET", [field])]
+            }
+            if contents.count == 1 { return .absent }
+        }
+        guard case .integer(let deadline) = ask("PEXPIRETIME") else { preconditionFailure("a deadline is a number") }
+        return KeyState(contents: contents, deadline: deadline)
+    }
+}
+
+extension Reply {
+    var unordered: Reply { elements.map { .array($0.map { ($0.summary, $0) }.sorted { $0.0 < $1.0 }.map(\.1)) } ?? self }
+}
+
+/// Replays a serial history on one shard without any feature, and compares the replies. It keeps each state that a key has had.
+final class Reference {
+    struct Version {
+        let state: KeyState
+        /// The versions that the same request has made.
+        var siblings: [(place: Place, version: Int)] = []
+        var request: Request?
+    }
+
+    let space: KeySpace
+    let places: [Place]
+    private(set) var versions: [Place: [Version]] = [:]
+    private var shard = Machine.makeShard()
+    /// When the latest-sent request that has changed a key was sent.
+    private var changedBySentAt: [Place: Int] = [:]
+    /// The reads of tracking clients that no change has followed yet.
+    private var trackedReads: [Place: [Request]] = [:]
+
+    static let dumpOfString: [UInt8] = {
+        var shard = Machine.makeShard()
+        shard.run(["SET", "key", "restored"].map { Array($0.utf8) }, in: 0)
+        guard case .bulk(let payload) = shard.run(["DUMP", "key"].map { Array($0.utf8) }, in: 0) else {
+            preconditionFailure("a string can be dumped")
+        }
+        return payload
+    }()
+
+    init(_ space: KeySpace, databaseCount: Int) {
+        self.space = space
+        places = (0..<databaseCount).flatMap { database in space.keys.indices.map { Place(key: $0, database: database) } }
+        for place in places { versions[place] = [Version(state: .absent)] }
+    }
+
+    func replay(_ request: Request) throws(Finding) {
+        if case .removal(let key, let database, let deadline) = request.form {
+            let place = Place(key: key, database: database)
+            let name = space.keys[key].name
+            guard deadline == nil || shard.run([Array("PEXPIRETIME".utf8), name], in: database) == .integer(deadline?.rawValue ?? 0)
+            else { return }
+            shard.run([Array("DEL".utf8), name], in: database)
+            return try noteChanges(by: request, among: [place])
+        }
+        guard let client = request.client else { return }
+        if let (watch, key) = request.watch, changedBySentAt[Place(key: key, database: client.database)] ?? 0 > watch.answeredAt,
+            watch.replies.last?.errorCode == nil
+        {
+            throw Finding(.reply, "\(request) has run although its watched key has changed")
+        }
+        for (operation, reply) in zip(request.operations, try request.repliesByOperation()) {
+            try replay(operation, of: request, client, reply: reply)
+        }
+        if case .command = request.form, request.operations[0].template.command == .get, client.version == .v3 {
+            trackedReads[Place(key: request.operations[0].keys[0], database: client.database), default: []].append(request)
+        }
+        let written = request.operations.filter(\.template.writes)
+        let isForAll = written.contains { $0.template.isForWholeShards }
+        try noteChanges(by: request, among: places.filter { place in isForAll || written.contains { $0.keys.contains(place.key) } })
+    }
+
+    /// - Parameter reply: nil if the client has left.
+    private func replay(_ operation: Operation, of request: Request, _ client: Client, reply: Reply?) throws(Finding) {
+        if reply?.errorCode.map(Request.refusals.contains) == true { return }
+        guard let time = operation.time else {
+            guard operation.template.isChecked, let reply else { return }
+            throw Finding(.reply, "\(request): no shard has run the command that has answered \(reply.summary)")
+        }
+        var (words, expected) = (operation.words, reply)
+        if request.mayBlock, reply == .null { return }
+        if request.mayBlock, case .bulk(let served)? = reply?.elements?.first {
+            for place in operation.keyPlaces { words[place] = served }
+        }
+        if operation.template.command == .spop, case .bulk(let member)? = reply {
+            (words, expected) = ([Array("SREM".utf8), words[1], member], .integer(1))
+        }
+        // Reads commute, so none may remove what an earlier one has found.
+        shard.keepsExpired = !operation.template.writes
+        let found = shard.run(words, in: client.database, at: time.now, lateMillis: time.lateMillis, version: client.version)
+        shard.keepsExpired = false
+        guard let expected, operation.template.isChecked else { return }
+        if let code = found.errorCode, code == expected.errorCode { return }
+        guard operation.template.isUnordered ? found.unordered == expected.unordered : found == expected else {
+            throw Finding(.reply, "\(request): \(operation.template.words[0]) should have answered \(found.summary)")
+        }
+    }
+
+    private func noteChanges(by request: Request, among candidates: [Place]) throws(Finding) {
+        var changed: [(place: Place, version: Int)] = []
+        for place in candidates {
+            let state = shard.state(of: space.keys[place.key], in: place.database)
+            guard state != versions[place]?.last?.state else { continue }
+            changed.append((place, versions[place]?.count ?? 0))
+            versions[place]?.append(Version(state: state, request: request))
+            changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt)
+            for read in trackedReads.removeValue(forKey: place) ?? [] where !request.operations.contains(where: { $0.template.isForWholeShards }) {
+                let told = [[], space.keys[place.key].name].compactMap { read.client?.invalidatedAt[$0] }.max() ?? 0
+                guard told > read.sentAt else { throw Finding(.message, "\(read) was tracked, and \(request) has changed the key") }
+            }
+        }
+        for (place, version) in changed { versions[place]?[version].siblings = changed }
+    }
+}
+
+extension Request {
+    /// Nil for each if the client has left.
+    fileprivate func repliesByOperation() throws(Finding) -> [Reply?] {
+        guard replies.count == wire.count, let last = replies.last else { return operations.map { _ in nil } }
+        if case .command = form { return [last] }
+        guard let all = last.elements, all.count == operations.count else {
+            throw Finding(.reply, "\(self) has run, and has no reply for each command")
+        }
+        return all
+    }
+}

@@ -1,0 +1,53 @@
+import Wire
+
+@testable import Node
+
+extension CoreState {
+    /// What a core at rest must not hold.
+    var leftOvers: [String] {
+        var found: [String] = []
+        func check(_ isFine: Bool, _ name: String) { if !isFine { found.append("core \(id.index) has \(name)") } }
+        check(ordering.locks.isIdle, "locks")
+        check(ordering.heldSince.isEmpty, "a hold on its time")
+        check(node.mail.inboxes[id.index].timedCount == 0, "a count of fenced work that is not 0")
+        check(ordering.roomWaits.isEmpty, "writes that wait for room")
+        check(ordering.dependencies.isEmpty, "dependencies")
+        check(ordering.waves.isEmpty, "a wave")
+        check(shard.lentBytes == 0, "lent values")
+        check(lending.isHome && !lending.isHolding, "a shard on loan")
+        check(exclusive.stage == .idle, "an exclusive step")
+        check(scripting.suspended == nil, "a script")
+        check(blocking.waiters.isEmpty && blocking.queued.isEmpty, "blocked clients")
+        check(control.rounds.count + control.clients.count == 0, "control calls")
+        check(postponed.isEmpty && resumeWhenAnswered.isEmpty, "clients that wait")
+        check(node.multiWrites.areDone, "counted writes across cores")
+        check(node.waiterCount.value.load(ordering: .relaxed) == 0, "counted waiters")
+        return found
+    }
+}
+
+/// The fields of a reply to INFO.
+struct InfoFields {
+    private var fields: [(name: Substring, value: Substring)] = []
+
+    init(_ reply: Reply?) {
+        for line in (reply?.text ?? "").split(separator: "\r\n") {
+            guard let colon = line.firstIndex(of: ":") else { continue }
+            fields.append((line[..<colon], line[line.index(after: colon)...]))
+        }
+    }
+
+    subscript(name: String) -> String? { fields.first { $0.name == name }.map { String($0.value) } }
+
+    /// As in Redis, -1 in these says that there is no such time or offset.
+    private static let mayBeUnset = ["_time_sec", "_offset", "_seconds", "_seconds_ago"]
+    /// Differences to the memory of the process, which all simulated nodes share.
+    private static let differences = ["_frag_bytes", "_rss_bytes", "rss_overhead_bytes", "mem_fragmentation_bytes"]
+
+    func judge() throws(Finding) {
+        for (name, value) in fields where value.hasPrefix("-") && Double(value) != nil {
+            if value == "-1", Self.mayBeUnset.contains(where: name.hasSuffix) { continue }
+            guard Self.differences.contains(where: name.hasSuffix) else { throw Finding(.gauge, "\(name) is \(value)") }
+        }
+    }
+}

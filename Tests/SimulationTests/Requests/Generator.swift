@@ -1,0 +1,209 @@
+import Commands
+import Reactor
+import Wire
+
+/// The keys of a run. Few, so that requests meet.
+struct KeySpace {
+    struct Key {
+        let name: [UInt8]
+        let family: Family
+        let tag: Int
+        let core: Int
+    }
+
+    private(set) var keys: [Key] = []
+    private(set) var numbers: [[UInt8]: Int] = [:]
+
+    mutating func add(_ family: Family, tag: Int, on machine: Machine) {
+        let name = Array("\(family.rawValue)\(keys.count){\(tag)}".utf8)
+        numbers[name] = keys.count
+        keys.append(Key(name: name, family: family, tag: tag, core: machine.owner(of: name)))
+    }
+}
+
+/// Makes random requests from the seed's own subset of the templates.
+struct Generator {
+    private(set) var space = KeySpace()
+    private let scenario: Scenario
+    private var random: SimulatedRandom
+    private var templates: [Template] = []
+    private let valueBytesMax: Int
+    private let ttlMillisMax: Int
+    private var serial = 0
+    /// In a cluster, the hash tag of the request that is being made.
+    private var tag: Int?
+
+    private static let exists = Template("EXISTS $k")
+    private static let get = Template("GET $s")
+    private static let set = Template("SET $s #v")
+
+    init(_ scenario: Scenario, on machine: Machine) {
+        var random = SimulatedRandom(seed: scenario.seed &* 3)
+        let hasLimit = scenario[.memoryLimit] || scenario[.keyGroup]
+        valueBytesMax = scenario[.largeValues] ? 100_000 : hasLimit ? random.pick([100, 3000, 8000]) : 8
+        ttlMillisMax = random.pick([3, 10, 40, 200, 100_000])
+        let families = [.string] + Family.allCases.dropFirst().filter { _ in random.once(in: 4) }
+        let rarity = random.pick([2, 4, 20])
+        var chosen = Template.common.filter { _ in random.once(in: 2) } + [Self.set]
+        chosen += Template.rare.filter {
+            $0.families.allSatisfy(families.contains) && Self.allows($0, scenario)
+                && random.once(in: $0.families.contains { $0 != .string } ? 2 : rarity)
+        }
+        if scenario[.largeReads] { chosen = Template.reads }
+        for template in chosen { templates += repeatElement(template, count: random.once(in: 10) ? 12 : 1) }
+
+        let (tagCount, perFamily) = (scenario[.oneTag] ? 1 : scenario[.cluster] ? 4 : 50, random.pick([2, 3, 5, 8]))
+        for family in Set(chosen.flatMap(\.families)).union(families).sorted(by: { $0.rawValue < $1.rawValue }) {
+            let isMany = family == .string && (hasLimit || scenario[.largeReads]) && random.once(in: 2)
+            for _ in 0..<(isMany ? 40 : perFamily) { space.add(family, tag: random.below(tagCount), on: machine) }
+        }
+        (self.scenario, self.random) = (scenario, random)
+    }
+
+    private static func allows(_ template: Template, _ scenario: Scenario) -> Bool {
+        let needsDatabases = template.words.contains("#db") || template.command == .swapdb
+        if needsDatabases, !scenario[.twoDatabases] { return false }
+        if template.isForWholeShards, !scenario[.wholeShards] || scenario[.cluster] || scenario[.corePorts] { return false }
+        // Only their replies say what they have done.
+        if template.blocks || template.command == .spop, scenario[.leavingClients] { return false }
+        return !template.blocks || scenario[.blocking]
+    }
+
+    // MARK: Requests
+
+    /// One request, or WATCH and its transaction. Empty if all spellings of a command are in use.
+    mutating func requests(for client: Client, _ history: History, wallMillis: Int64) -> [Request] {
+        tag = scenario[.cluster] ? random.pick(space.keys).tag : nil
+        if scenario[.messages], random.once(in: 8) {
+            serial += 1
+            return [Request(.message, wire: [["PUBLISH", "news", "\(serial)"].map { Array($0.utf8) }])]
+        }
+        let isTransaction = scenario[.transactions] && random.once(in: 4)
+        let isScript = !isTransaction && scenario[.scripts] && client.version == .v2 && random.once(in: 4)
+        var operations: [Operation] = []
+        for _ in 0..<(isTransaction || isScript ? 1 + random.below(4) : 1) {
+            let isHot = scenario[.readCopies] && random.once(in: 4)
+            let template = isHot ? Self.get : random.pick(templates)
+            // Such a command is refused there, or asks one shard after the other.
+            if template.isForWholeShards, isScript || isTransaction && !template.isChecked { continue }
+            operations += operation(template, key: isHot ? hotKey : nil, wallMillis: wallMillis).map { [$0] } ?? []
+        }
+        let watched = isTransaction && scenario[.watches] && random.once(in: 2) ? key(of: nil) : nil
+        if let watched { operations += operation(Self.exists, key: watched, wallMillis: 0).map { [$0] } ?? [] }
+        guard !operations.isEmpty, history.spell(operations, &random) else { return [] }
+        guard isTransaction else { return [isScript ? script(operations) : command(operations[0])] }
+
+        let request = Request(
+            .transaction, operations, wire: [[Array("MULTI".utf8)]] + operations.map(\.words) + [[Array("EXEC".utf8)]])
+        request.costNanos = cost()
+        guard let watched else { return [request] }
+        let watch = Request(.other, wire: [[Array("WATCH".utf8), space.keys[watched].name]])
+        request.watch = (watch, watched)
+        return [watch, request]
+    }
+
+    var hotKey: Int { space.keys.firstIndex { $0.family == .string } ?? 0 }
+
+    /// Stores a string of so many bytes.
+    mutating func store(_ key: Int, byteCount: Int, _ history: History) -> Request {
+        let words = [Array("SET".utf8), space.keys[key].name, value(byteCount: byteCount)]
+        let operation = Operation(Self.set, words: words, keys: [key], keyPlaces: [1])
+        precondition(history.spell([operation], &random), "nothing is under way before a run")
+        return command(operation)
+    }
+
+    private mutating func command(_ operation: Operation) -> Request {
+        let request = Request(.command, [operation], wire: [operation.words])
+        request.costNanos = cost()
+        return request
+    }
+
+    private mutating func script(_ operations: [Operation]) -> Request {
+        let hidesKeys = scenario[.computedKeys] && random.once(in: 2)
+        var (keys, arguments, calls) = ([[UInt8]](), [[UInt8]](), [String]())
+        for operation in operations {
+            var terms = ["'\(String(decoding: operation.words[0], as: UTF8.self))'"]
+            for (place, word) in operation.words.enumerated().dropFirst() {
+                if operation.keyPlaces.contains(place), !hidesKeys {
+                    keys.append(word)
+                    terms.append("KEYS[\(keys.count)]")
+                } else {
+                    arguments.append(word)
+                    terms.append("ARGV[\(arguments.count)]")
+                }
+            }
+            calls.append("redis.pcall(\(terms.joined(separator: ",")))")
+        }
+        if hidesKeys { keys = [Array("other{\(space.keys[operations[0].keys[0]].tag)}".utf8)] }
+        let head = ["EVAL", "return {\(calls.joined(separator: ","))}", "\(keys.count)"].map { Array($0.utf8) }
+        let request = Request(.script, operations, wire: [head + keys + arguments])
+        let isSlow = scenario[.slowScripts] && random.once(in: 10)
+        request.costNanos = isSlow ? UInt64(3_000_000 + random.below(12_000_000)) : cost()
+        return request
+    }
+
+    private mutating func cost() -> UInt64 {
+        let nanos = UInt64(300 + random.below(2000))
+        return scenario[.slowCommands] && random.once(in: 40) ? nanos * random.pick([300, 3000, 10_000]) : nanos
+    }
+
+    // MARK: Words
+
+    /// Nil if the request's hash tag has no key of a family.
+    private mutating func operation(_ template: Template, key fixed: Int?, wallMillis: Int64) -> Operation? {
+        var (words, keys, places) = ([[UInt8]](), [Int](), [Int]())
+        for word in template.words {
+            guard word.hasPrefix("$") else {
+                words.append(self.word(word, wallMillis: wallMillis))
+                continue
+            }
+            guard let key = fixed ?? key(of: Family(rawValue: String(word.dropFirst()))),
+                tag == nil || space.keys[key].tag == tag
+            else { return nil }
+            keys.append(key)
+            places.append(words.count)
+            words.append(space.keys[key].name)
+        }
+        return Operation(template, words: words, keys: keys, keyPlaces: places)
+    }
+
+    /// The bytes of a HyperLogLog depend on the way that it took, so no command for other keys gets one.
+    private mutating func key(of family: Family?) -> Int? {
+        let choices = space.keys.indices.filter {
+            let key = space.keys[$0]
+            return (family.map { key.family == $0 } ?? (key.family != .hyperLogLog)) && (tag == nil || key.tag == tag)
+        }
+        return choices.isEmpty ? nil : random.pick(choices)
+    }
+
+    private mutating func word(_ word: String, wallMillis: Int64) -> [UInt8] {
+        guard word.hasPrefix("#") else { return Array(word.utf8) }
+        let grows = scenario[.memoryLimit] || scenario[.keyGroup]
+        let text: String
+        switch word {
+        case "#v": return value(byteCount: random.once(in: 3) ? 0 : random.below(valueBytesMax))
+        case "#dump": return Reference.dumpOfString
+        case "#m": text = "m\(random.below(5))"
+        case "#n": text = "\(1 + random.below(9))"
+        case "#ms": text = "\(1 + random.below(ttlMillisMax))"
+        // No witness sees a field expire, so the judge could not follow a clock that is set back.
+        case "#field": text = "\(scenario[.clockSteps] ? 100_000_000 : 1 + random.below(ttlMillisMax))"
+        // Several keys get the same deadline.
+        case "#at": text = "\((wallMillis + Int64(random.below(ttlMillisMax))) / 8 * 8 + 8)"
+        case "#second": text = "\(wallMillis / 1000 + 1)"
+        case "#wait": text = random.pick(["0.002", "0.02"])
+        case "#big": text = "\(grows ? 20_000 + random.below(10_000) : random.below(20))"
+        case "#bits": text = "\(grows ? 160_000 + random.below(80_000) : random.below(200))"
+        case "#db": text = "\(random.below(2))"
+        case "#id": text = "\(1 + random.below(9))-1"
+        default: preconditionFailure("no value is called \(word)")
+        }
+        return Array(text.utf8)
+    }
+
+    /// No two are equal.
+    private mutating func value(byteCount: Int) -> [UInt8] {
+        serial += 1
+        return Array("v\(serial)".utf8) + repeatElement(UInt8(ascii: "."), count: byteCount)
+    }
+}

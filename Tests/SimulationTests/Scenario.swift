@@ -1,0 +1,79 @@
+import Reactor
+
+/// A feature, a kind of request or a disturbance. Each seed turns on a random subset, since some of them hide others.
+enum Switch: String, CaseIterable, Sendable {
+    // The node.
+    case cluster, corePorts, strictOrder, aof, fsyncAlways, replica, syncReplicas
+    case memoryLimit, keyGroup, compression, readCopies, oneTag, keyEvents, twoDatabases, keptSteps
+
+    // Requests.
+    case transactions, watches, scripts, computedKeys, messages, tracking, blocking, wholeShards
+    case largeValues, largeReads, deepPipelines
+
+    // Disturbances.
+    case slowCommands, slowScripts, busyReplies, stalls, clockSteps, slowDisk, slowReaders, leavingClients
+    case pauses, settings, snapshots, aofStarts, rewrites, cutLinks
+
+    /// It is on in one of so many seeds.
+    fileprivate var rarity: Int {
+        switch self {
+        case .largeReads: 30
+        case .oneTag, .compression, .syncReplicas, .largeValues: 10
+        case .cluster, .strictOrder, .replica, .keyGroup, .clockSteps, .leavingClients, .pauses: 6
+        case .transactions, .scripts, .stalls, .slowCommands, .messages, .keptSteps, .busyReplies: 2
+        case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies: 3
+        default: 4
+        }
+    }
+}
+
+/// All that decides a run.
+struct Scenario: Sendable, CustomStringConvertible {
+    var seed: UInt64
+    var cores: Int
+    var clients: Int
+    var requests: Int
+    var switches: Set<Switch>
+
+    /// As Swift source.
+    var description: String {
+        let names = Switch.allCases.filter(switches.contains).map { ".\($0)" }.joined(separator: ", ")
+        return "Scenario(seed: \(seed), cores: \(cores), clients: \(clients), requests: \(requests), switches: [\(names)])"
+    }
+
+    /// Whether a switch is on and can have an effect beside the others.
+    subscript(_ name: Switch) -> Bool {
+        guard switches.contains(name) else { return false }
+        switch name {
+        case .corePorts: return !self[.cluster]
+        case .twoDatabases: return !self[.cluster]
+        case .replica: return !self[.cluster]
+        case .syncReplicas, .cutLinks: return self[.replica]
+        case .aofStarts: return !self[.aof]
+        case .rewrites, .fsyncAlways: return self[.aof] || self[.aofStarts]
+        case .watches: return self[.transactions]
+        case .computedKeys, .slowScripts: return self[.scripts]
+        case .busyReplies: return self[.slowScripts]
+        // A script copies what it reads, and copies count toward `maxmemory`.
+        case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .snapshots: return !self[.largeReads]
+        // Without its replies, nobody knows which requests were refused halfway.
+        case .leavingClients: return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
+        default: return true
+        }
+    }
+}
+
+extension Scenario {
+    init(seed: UInt64) {
+        var random = SimulatedRandom(seed: ~seed)
+        self.seed = seed
+        cores = random.pick([1, 2, 2, 2, 3, 3, 4, 4, 8])
+        clients = 2 + random.below(7)
+        requests = random.pick([100, 200, 400, 800])
+        switches = Set(Switch.allCases.filter { random.once(in: $0.rarity) })
+    }
+}
+
+extension SimulatedRandom {
+    mutating func pick<Element>(_ choices: [Element]) -> Element { choices[below(choices.count)] }
+}

@@ -1,0 +1,77 @@
+import Glibc
+import Reactor
+
+/// The program that `Tests/simulate` builds and runs.
+@main enum Simulate {
+    private struct Options {
+        var seconds = 60.0
+        var seed = UInt64.random(in: 1...1_000_000_000_000)
+        var count = UInt64.max
+        var goesOn = false
+        var shrinkSeconds = 30.0
+    }
+
+    /// What the handler of a crash prints. It is only replaced between runs, on the thread that may crash.
+    nonisolated(unsafe) private static var crashNote: [UInt8] = []
+
+    static func main() {
+        guard let options = parse(Array(CommandLine.arguments.dropFirst())) else {
+            print("usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on]")
+            exit(2)
+        }
+        for number in [SIGILL, SIGTRAP, SIGSEGV, SIGABRT] {
+            signal(number) { number in
+                _ = unsafe write(2, Simulate.crashNote, Simulate.crashNote.count)
+                signal(number, SIG_DFL)
+            }
+        }
+        exit(explore(options) ? 0 : 1)
+    }
+
+    private static func parse(_ arguments: [String]) -> Options? {
+        var (options, rest) = (Options(), arguments[...])
+        while let name = rest.popFirst() {
+            if name == "--go-on" {
+                options.goesOn = true
+                continue
+            }
+            guard let number = rest.popFirst().flatMap({ UInt64($0) }) else { return nil }
+            switch name {
+            case "--seconds": options.seconds = Double(number)
+            case "--seed": options.seed = number
+            case "--count": options.count = number
+            case "--shrink-seconds": options.shrinkSeconds = Double(number)
+            default: return nil
+            }
+        }
+        return options
+    }
+
+    private static var seconds: Double { Double(SystemClock.monotonic.nanoseconds) / 1e9 }
+
+    /// False if the judge has found something.
+    private static func explore(_ options: Options) -> Bool {
+        let began = seconds
+        var (runs, requests, failed, counts) = (UInt64(0), 0, 0, [Finding.Rule: Int]())
+        while runs < options.count, seconds - began < options.seconds, counts.isEmpty || options.goesOn {
+            let scenario = Scenario(seed: options.seed + runs)
+            unsafe crashNote = Array("\nThe run has crashed: \(scenario)\n".utf8)
+            (runs, requests) = (runs + 1, requests + scenario.requests)
+            let findings = Simulation.run(scenario)
+            guard let finding = findings.first else { continue }
+            failed += 1
+            for one in findings { counts[one.rule, default: 0] += 1 }
+            print("Run \(runs): \(scenario)\n\(findings.map(\.description).joined(separator: "\n"))\n")
+            guard !options.goesOn, options.shrinkSeconds > 0 else { continue }
+            fflush(nil)
+            let end = seconds + options.shrinkSeconds
+            let small = scenario.shrunk(from: finding) { seconds > end }
+            print("A smaller run with such a finding:\n\(small.finding)\n\n\(small.scenario.asTest)\n")
+        }
+        for (rule, count) in counts.sorted(by: { $0.value > $1.value }) { print("\(count) times: \(rule.rawValue)") }
+        let spent = seconds - began
+        print("Seeds \(options.seed) to \(options.seed + runs - 1): \(Int(spent)) s, \(Int(Double(requests) / spent)) requests a second")
+        print("\(Int(runs) - failed) passed, \(failed) failed")
+        return counts.isEmpty
+    }
+}

@@ -1,0 +1,41 @@
+import Commands
+import Testing
+
+@testable import Node
+
+/// The simulation on fixed seeds. `Tests/simulate` runs new ones.
+@Suite struct SimulationTests {
+    @Test(arguments: 0..<8) func theJudgeFindsNothing(part: UInt64) {
+        for seed in 1 + 20 * part...20 * (part + 1) {
+            let scenario = Scenario(seed: seed)
+            for finding in Simulation.run(scenario) { Issue.record("\(scenario)\n\(finding)") }
+        }
+    }
+
+    @Test func everyCommandIsSentOrExcused() {
+        let sent = Set((Template.common + Template.rare).map(\.command) + Template.sentOtherwise)
+        let excused = Set(Template.excused.flatMap(\.commands))
+        #expect(CommandID.allCases.filter { !sent.contains($0) && !excused.contains($0) } == [])
+        #expect(sent.intersection(excused) == [])
+    }
+
+    /// A new feature does not compile here before it has a switch or a reason.
+    @Test(arguments: Feature.allCases) func everyFeatureIsSwitchedOnOrExcused(feature: Feature) {
+        let name: Switch
+        switch feature {
+        case .keyGroups: name = .keyGroup
+        case .memory: name = .memoryLimit
+        case .compression: name = .compression
+        case .aof, .diskWaits: name = .aof
+        case .cluster: name = .cluster
+        case .snapshots: name = .snapshots
+        case .pause: name = .pauses
+        case .blocking: name = .blocking
+        case .replication: name = .replica
+        case .caching: name = .readCopies
+        // They need several primaries, and have simulations of their own in NodeTests.
+        case .regions, .migration: return
+        }
+        #expect((1...160).contains { Scenario(seed: $0)[name] })
+    }
+}
