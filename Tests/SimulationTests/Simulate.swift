@@ -19,10 +19,11 @@ import Reactor
             print("usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on]")
             exit(2)
         }
-        for number in [SIGILL, SIGTRAP, SIGSEGV, SIGABRT] {
+        for number in [SIGILL, SIGTRAP, SIGSEGV, SIGABRT, SIGTERM, SIGINT] {
             signal(number) { number in
                 _ = unsafe write(2, Simulate.crashNote, Simulate.crashNote.count)
                 signal(number, SIG_DFL)
+                raise(number)
             }
         }
         exit(explore(options) ? 0 : 1)
@@ -55,7 +56,7 @@ import Reactor
         var (runs, requests, failed, counts) = (UInt64(0), 0, 0, [Finding.Rule: Int]())
         while runs < options.count, seconds - began < options.seconds, counts.isEmpty || options.goesOn {
             let scenario = Scenario(seed: options.seed + runs)
-            unsafe crashNote = Array("\nThe run has crashed: \(scenario)\n".utf8)
+            unsafe crashNote = Array("\nThe program has ended in: \(scenario)\n".utf8)
             (runs, requests) = (runs + 1, requests + scenario.requests)
             let findings = Simulation.run(scenario)
             guard let finding = findings.first else { continue }

@@ -83,9 +83,9 @@ extension Simulation {
         }
         try judgeEnd(of: primary, "the node")
         if let replica { try judgeEnd(of: replica.machine, "the replica") }
-        for (name, files) in files {
+        for (number, (name, files)) in files.enumerated() {
             var copy = judge(name)
-            try copy.take(files)
+            try copy.take(files, acknowledged: number == self.files.count - 1 ? acknowledged : [])
         }
         guard isAOFOn, !scenario[.cluster] else { return }
         scheduler.stop(primary)
@@ -94,8 +94,7 @@ extension Simulation {
         let restarted = try Machine(
             seed: random.next(), cores: random.pick([1, scenario.cores]), directives: ["appendonly": "yes"], disk: primary.disk)
         scheduler.start(restarted)
-        let client = connect(to: restarted)
-        try wait(for: "the restart") { [self] in try info(from: client)["loading"] == "0" }
+        try wait(for: "the restart") { restarted.isServing }
         try judgeEnd(of: restarted, "the restarted node")
     }
 }

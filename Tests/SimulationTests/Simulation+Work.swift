@@ -1,19 +1,26 @@
 import Reactor
 import Wire
 
+@testable import Node
+
 // What clients and disturbances do between the turns of the cores.
 extension Simulation {
     func work() throws {
-        waitingBytesMax = 0
+        (waitingBytesMax, lastAnswer) = (0, (scheduler.monotonic, scheduler.turns))
         requestsLeft = scenario.requests
         scheduler.stallRarity = scenario[.stalls] ? random.pick([50, 300, 2000]) : 0
         if scenario[.slowDisk] { (primary.disk.faults.writeMillis, primary.disk.faults.syncMillis) = (random.below(8), random.below(20)) }
-        let hasEnded = scheduler.run(atMostMillis: 120_000) {
-            requestsLeft == 0 && clients.allSatisfy(\.isIdle)
+        var hasEnded = false
+        // No disturbance lasts for longer.
+        var isStuck: Bool { scheduler.monotonic > lastAnswer.at.advanced(byMillis: 3000) || scheduler.turns > lastAnswer.turn + 20_000 }
+        scheduler.run(atMostMillis: .max / 2_000_000) {
+            hasEnded = requestsLeft == 0 && clients.allSatisfy(\.isIdle)
+            return hasEnded || isStuck
         }
         scheduler.stallRarity = 0
         guard hasEnded else {
-            throw Finding(.unanswered, clients.filter { !$0.isIdle }.compactMap(\.oldestAwaited).map { "\n\($0)" }.joined())
+            throw Finding(.unanswered, clients.filter { !$0.isIdle }.compactMap(\.oldestAwaited).map { "\n\($0)" }.joined()
+                + primary.cpus.flatMap { $0.core.state.leftOvers + [$0.core.state.memorySummary] }.map { "\n\($0)" }.joined())
         }
     }
 
@@ -60,7 +67,11 @@ extension Simulation {
         do throws(Finding) {
             try client.receive { request in
                 history.noteAnswered(request)
+                lastAnswer = (scheduler.monotonic, scheduler.turns)
                 waitingBytes -= request.byteCount
+                if request.writes, scenario[.aof], !scenario[.rewrites] {
+                    acknowledged.append((request, DataFiles.writtenBytes(on: primary.disk, atLeast: acknowledged.last?.bytes ?? 0)))
+                }
                 // Whoever has the reply to PUBLISH knows as much as a subscriber.
                 if case .message = request.form, request.refusal == nil { request.knownAt = min(request.knownAt, request.answeredAt) }
             } pushed: { parts in

@@ -19,12 +19,15 @@ final class Simulation {
     var (workers, clients) = ([Client](), [Client]())
     var requestsLeft = 0
     var nextDisturbance = Instant.past
+    var lastAnswer = (at: Instant.past, turn: 0)
     var (depthMax, pauseMicrosMax) = (1, 1)
     /// The bytes of the unanswered requests, now and at most.
     var (waitingBytes, waitingBytesMax) = (0, 0)
     var messages: [[UInt8]: Request] = [:]
     var files: [(name: String, files: DataFiles)] = []
     var isAOFOn: Bool
+    /// Writes that have been answered, and how much of the AOF a crash of the process would have left then.
+    var acknowledged: [(request: Request, bytes: Int)] = []
 
     var admin: Client { clients[0] }
 
@@ -83,7 +86,7 @@ final class Simulation {
         }
         scheduler.start(primary)
         _ = connect()
-        try wait(for: "the start") { [self] in try info(from: admin)["loading"] == "0" }
+        try wait(for: "the start") { [self] in primary.isServing }
         if scenario[.cluster] {
             try require("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
             try wait(for: "the cluster") { [self] in try InfoFields(ask(admin, Request("CLUSTER", "INFO")))["cluster_state"] == "ok" }

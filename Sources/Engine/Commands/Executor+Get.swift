@@ -11,11 +11,11 @@ extension Call {
         }
     }
 
-    /// Whether the call is an MGET or MCREAD that may lend its values through `Shard.loans`.
+    /// Whether the call may lend its values through `Shard.loans`: an MGET, an MCREAD, or a GET in a transaction.
     @inlinable package var lendsValues: Bool {
         switch command {
-        case .mget, .mcread:
-            flags.rawValue & (CallFlags.mayBlock.rawValue | CallFlags.holdsKeys.rawValue) == 0
+        case .mget, .mcread: flags.rawValue & CallFlags.mayBlock.rawValue == 0
+        case .get: flags.rawValue & CallFlags.holdsKeys.rawValue != 0
         default: false
         }
     }

@@ -12,6 +12,8 @@ package final class CorePanel: Sendable {
     package let changes = Atomic<UInt64>(0)
     /// The node stops, and this core has no client left and nothing to say.
     package let isDrained = Atomic<Bool>(false)
+    /// When its current turn began, in nanoseconds of `Instant`; the largest number between two turns.
+    package let turnBeganAt = Atomic<UInt64>(.max)
     private let paddingAfter = SIMD8<UInt64>()
 
     package init() {}

@@ -31,7 +31,10 @@ package struct CoreMemory {
     }
 
     package var actions = Actions<Never, Request>()
-    package private(set) var settings = MemorySettings()
+    package private(set) var settings = MemorySettings() {
+        didSet { unpublishedBytesMax = settings.limit > 0 && coreCount > 1 ? growthStep(under: settings.limit) : Self.growthWorthNoting }
+    }
+    package private(set) var unpublishedBytesMax = CoreMemory.growthWorthNoting
     /// For `maxmemory`.
     package internal(set) var whole: Evictor
     package internal(set) var groups = GroupLimits()
@@ -113,10 +116,10 @@ package struct CoreMemory {
 
     /// See `Evictor.makeRoom`.
     package mutating func makeRoom(
-        _ bytes: Int, in scope: KeyScope = .all, on shard: inout Shard, locks: some KeyLocks,
+        _ bytes: Int, in scope: KeyScope = .all, mayWait: Bool = true, on shard: inout Shard, locks: some KeyLocks,
         at moment: Moment
     ) -> Room {
-        withEvictor(of: scope) { $0.makeRoom(bytes, on: &shard, locks: locks, at: moment) } ?? .made
+        withEvictor(of: scope) { $0.makeRoom(bytes, mayWait: mayWait, on: &shard, locks: locks, at: moment) } ?? .made
     }
 
     /// Whether any core has a key that may go for a limit.
@@ -212,10 +215,17 @@ package struct CoreMemory {
         if groups.isInUse { followStrain(on: &shard) }
     }
 
+    /// Bytes that a core may add under a limit before it tells the others, and reads what they use. All cores together hide a 64th of it.
+    func growthStep(under limit: Int) -> Int { min(Self.growthWorthNoting, max(256, limit / 64 / coreCount)) }
+
+    /// Whether `followGrowth` has something to do.
+    @inline(__always)
+    package func hasGrown(_ shard: borrowing Shard) -> Bool { shard.usedBytes &+ clientBytes &- publishedBytes > unpublishedBytesMax }
+
     /// Between the writes of one turn. Cores that all grow fast would otherwise each take the room that was free at its start.
     @inline(__always)
     package mutating func followGrowth(of shard: borrowing Shard) {
-        guard shard.usedBytes + clientBytes > publishedBytes + Self.growthWorthNoting else { return }
+        guard hasGrown(shard) else { return }
         publish(shard)
         readTotals()
     }

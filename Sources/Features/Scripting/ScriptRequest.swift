@@ -24,6 +24,8 @@ package struct ScriptRequest: Sendable {
     package var isExclusive = false
     /// The node was above `maxmemory`, with nothing to evict.
     package var lacksMemory = false
+    /// The core that runs it has to see first whether there is memory for it.
+    package var needsMemory = false
     /// The largest reply that the caller's limits allow; 0 if it has none.
     package var replyBytesMax = 0
     /// The keys that it reads are registered for the caller's CLIENT TRACKING.

@@ -51,7 +51,7 @@ package struct BatchLoans: Sendable {
     package subscript(request: Int) -> [LentValue]? { values[request] }
 
     package mutating func add(_ lent: [LentValue], request: Int) {
-        values[request] = lent
+        values[request, default: []] += lent
         byteCount += lent.byteCount
     }
 

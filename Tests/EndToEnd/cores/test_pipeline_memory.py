@@ -76,6 +76,26 @@ def test_pipelined_transactions_across_cores_stay_near_the_limit(start, growth):
     assert LIMIT // MIB // 2 <= stored <= LIMIT // 1_000_000 + SPARE
 
 
+LIMITS = {"maxmemory": {"maxmemory": LIMIT // 2}, "key group": {"key-group": f"all {{ max {LIMIT // 2}"}}
+
+
+@pytest.mark.parametrize("limit", LIMITS)
+@pytest.mark.parametrize("growth, form", [*((growth, "plain") for growth in GROWTHS), *(("SETBIT", form) for form in list(FORMS)[1:])])
+def test_a_cache_that_is_full_of_small_values_evicts_for_what_a_pipeline_stores(start, cores, limit, growth, form):
+    node = node_with(start, cores, **LIMITS[limit], **{"maxmemory-policy": "allkeys-lru"})
+    with node.connect() as client:
+        for first in range(0, 40_000, 1000):
+            client.pipeline([("SET", b"{%d}page" % number, "v" * 900) for number in range(first, first + 1000)])
+        for tag in TAGS[:cores]:
+            # The source is stored again and again, since it may be evicted too.
+            writes = [
+                [("SETRANGE", SOURCE, 1_000_000, "x"), *FORMS[form](*GROWTHS[growth](b"{%s}%d" % (tag, number)))]
+                for number in range(BITMAPS // 2)]
+            replies = client.pipeline([command for write in writes for command in write])
+            assert not [reply for reply in replies if b"OOM" in reply]
+    assert int(node.info("memory")["used_memory_peak"]) <= LIMIT // 2 + SPARE * MIB
+
+
 REMOVALS = {
     "DEL": lambda large: ("DEL", large),
     "DEL across cores": lambda large: ("DEL", large, *TAGS),

@@ -1,4 +1,3 @@
-import Keyspace
 import Reactor
 import Testing
 
@@ -7,9 +6,12 @@ import Testing
 @Suite struct TurnClockTests {
     private let start = Instant(nanoseconds: 5_000_000_000)
     private let wall: Int64 = 1_767_225_600_000_900_000
+    private let setting = WallClockSetting()
 
-    private func millis(after nanos: UInt64, _ clock: inout TurnClock, wall: Int64) -> Int64 {
-        clock.read(at: start.advanced(byNanoseconds: nanos)) { wall }.rawValue
+    /// - Parameter heldUp: nanoseconds from the turn's reading of the monotonic clock to its look at the wall.
+    private func millis(after nanos: UInt64, _ clock: inout TurnClock, wall: Int64, heldUp: UInt64 = 0) -> Int64 {
+        let instant = start.advanced(byNanoseconds: nanos)
+        return clock.read(at: instant, setting) { (wall, instant.advanced(byNanoseconds: heldUp)) } / 1_000_000
     }
 
     @Test func itGoesOnWithTheMonotonicClock() {
@@ -27,5 +29,22 @@ import Testing
         let set = wall - 5_000_000_000
         #expect(millis(after: 100_000_000, &clock, wall: set) == 1_767_225_595_000)
         #expect(millis(after: 103_000_000, &clock, wall: 0) == 1_767_225_595_003)
+        #expect(clock.setBackMillis == 5100)
+    }
+
+    @Test func aThreadThatIsHeldUpBetweenItsReadingsKeepsItsTime() {
+        var clock = TurnClock()
+        _ = millis(after: 0, &clock, wall: wall)
+        #expect(millis(after: 100_000_000, &clock, wall: wall + 130_000_000, heldUp: 30_000_000) == 1_767_225_600_100)
+        #expect(clock.setBackMillis == 0)
+    }
+
+    @Test func allCoresFollowTheFirstThatFindsTheClockSetBack() {
+        var (first, second) = (TurnClock(), TurnClock())
+        _ = millis(after: 0, &first, wall: wall)
+        _ = millis(after: 50_000_000, &second, wall: wall + 50_000_000)
+        _ = millis(after: 100_000_000, &first, wall: wall - 800_000_000)
+        #expect(millis(after: 101_000_000, &second, wall: wall - 799_000_000) == 1_767_225_599_201)
+        #expect([first.setBackMillis, second.setBackMillis] == [900, 900])
     }
 }

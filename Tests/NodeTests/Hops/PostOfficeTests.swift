@@ -27,7 +27,8 @@ import Testing
 
         /// Opens what must come before its clients' requests.
         func readDue() {
-            guard office.collect() else { return }
+            guard office.takeInMail() else { return }
+            office.orderMail()
             while case .control(let call as ControlCall)? = office.takeDue() {
                 received.append(Int(call.round))
             }
@@ -35,7 +36,8 @@ import Testing
 
         /// Opens all that it may, beginning with the last sender.
         func read() {
-            guard office.collect() else { return }
+            guard office.takeInMail() else { return }
+            office.orderMail()
             for position in (0..<office.senderCount).reversed() {
                 while case .control(let call as ControlCall)? = office.take(from: office.sender(position)) {
                     received.append(Int(call.round))

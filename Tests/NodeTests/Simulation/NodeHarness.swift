@@ -254,7 +254,7 @@ final class NodeHarness {
         for index in 0..<cores.count {
             if cores[index].ring.buffersOnLoan > 0 { sentences.append("core \(index) holds receive buffers") }
             if !cores[index].state.ordering.locks.isIdle { sentences.append("core \(index) holds locks") }
-            if !cores[index].state.ordering.heldSince.isEmpty {
+            if !cores[index].state.ordering.holds.isEmpty {
                 sentences.append("core \(index) stops expiry")
             }
             if cores[index].state.shard.lentBytes > 0 { sentences.append("core \(index) has lent values") }

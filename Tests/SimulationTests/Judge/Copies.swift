@@ -16,6 +16,8 @@ struct CopyJudge {
     /// A snapshot leaves out the keys whose deadlines have passed.
     private var mayLackExpired: Set<Place>
     private let wallMillisMax: Int64
+    /// The commands that the copy has taken last, for a finding.
+    private var block: [[[UInt8]]] = []
 
     init(_ name: String, of reference: Reference, wallMillisMax: Int64) {
         (self.name, self.reference, self.wallMillisMax) = (name, reference, wallMillisMax)
@@ -23,34 +25,40 @@ struct CopyJudge {
     }
 
     /// The copy has come to hold these states, all at once.
-    mutating func take(_ new: [Place: KeyState]) throws(Finding) {
+    /// - Parameter included: requests whose writes it must have by now.
+    mutating func take(_ new: [Place: KeyState], including included: [Request] = []) throws(Finding) {
         for (place, state) in new where states.updateValue(state, forKey: place) != nil && state != .absent {
             mayLackExpired.remove(place)
         }
         var open = reference.places.filter { new[$0] != nil }.map { (place: $0, version: 0, cause: Request?.none) }
+        for request in included { open += request.versions.map { ($0.place, $0.version, request) } }
         while let (place, wanted, cause) = open.popLast() {
             let (versions, known) = (reference.versions[place] ?? [], earliest[place] ?? 0)
-            guard let found = versions[max(wanted, known)...].firstIndex(where: { matches($0.state, place) }) else {
+            guard let found = versions[max(wanted, known)...].firstIndex(where: { matches($0, place) }) else {
                 let key = reference.space.keys[place.key].name.summary
                 let needed = versions[max(wanted, known)]
                 throw Finding(
                     .copy,
                     "\(name) has \(states[place] ?? .absent) in \(key) of database \(place.database), where it needs \(needed.state) "
-                        + "or a later state. That was written by \((needed.request ?? cause).map { "\($0)" } ?? "nobody")")
+                        + "or a later state. That was written by \((needed.request ?? cause).map { "\($0)" } ?? "nobody")"
+                        + (included.isEmpty ? "" : ". Its client has its reply")
+                        + block.suffix(8).map { "\n  after " + $0.map(\.summary).joined(separator: " ") }.joined())
             }
             earliest[place] = found
             for version in versions[(known + 1)..<(found + 1)] {
-                for sibling in version.siblings where sibling.place != place {
+                for sibling in version.request?.versions ?? [] where sibling.place != place {
                     open.append((sibling.place, sibling.version, version.request))
                 }
             }
         }
     }
 
-    private func matches(_ version: KeyState, _ place: Place) -> Bool {
+    private func matches(_ version: Reference.Version, _ place: Place) -> Bool {
         let state = states[place] ?? .absent
-        return state == version
-            || state == .absent && mayLackExpired.contains(place) && (0..<wallMillisMax).contains(version.deadline)
+        guard state == .absent, version.state.deadline >= 0 else { return state == version.state }
+        // A key that is stored with a deadline in the past is recorded as removed.
+        let storedAt = version.request?.operations.lazy.compactMap(\.time).first?.now.rawValue ?? 0
+        return version.state.deadline <= (mayLackExpired.contains(place) ? wallMillisMax : storedAt)
     }
 
     /// The copy has to hold the end of the history.
@@ -69,7 +77,9 @@ struct CopyJudge {
     }
 
     /// Loads a snapshot, and replays the increments block by block.
-    mutating func take(_ files: DataFiles) throws(Finding) {
+    /// - Parameter acknowledged: writes, and how much of the only increment was written when their replies came.
+    mutating func take(_ files: DataFiles, acknowledged: [(request: Request, bytes: Int)] = []) throws(Finding) {
+        var acknowledged = acknowledged[...]
         var shard = Machine.makeShard()
         do throws(RDBReader.Failure) {
             if let snapshot = files.snapshot { try Self.load(snapshot, into: &shard) }
@@ -80,7 +90,11 @@ struct CopyJudge {
         try take(reference.places, of: &shard)
         var (database, isInTransaction, words) = (0, false, Set<[UInt8]>())
         var isForAll = false
-        for command in files.increments.flatMap(Self.commands) {
+        for (command, end) in files.increments.flatMap(Self.commands) {
+            let due = acknowledged.prefix { $0.bytes < end }
+            acknowledged.removeFirst(due.count)
+            try take([:], including: due.map(\.request))
+            block.append(command)
             let commandName = String(decoding: command[0], as: UTF8.self).lowercased()
             switch commandName {
             case "select": database = Int(String(decoding: command[1], as: UTF8.self)) ?? 0
@@ -97,6 +111,7 @@ struct CopyJudge {
             try take(reference.places.filter { isForAll || words.contains(reference.space.keys[$0.key].name) }, of: &shard)
             (words, isForAll) = ([], false)
         }
+        try take([:], including: acknowledged.map(\.request))
     }
 
     private mutating func take(_ places: [Place], of shard: inout Shard) throws(Finding) {
@@ -119,9 +134,9 @@ struct CopyJudge {
         }
     }
 
-    /// The whole commands at the start of an increment.
-    private static func commands(in file: [UInt8]) -> [[[UInt8]]] {
-        var (commands, start) = ([[[UInt8]]](), 0)
+    /// The whole commands at the start of an increment, and where each ends.
+    private static func commands(in file: [UInt8]) -> [(words: [[UInt8]], end: Int)] {
+        var (commands, start) = ([(words: [[UInt8]], end: Int)](), 0)
         while start < file.count {
             if file[start] == UInt8(ascii: "#"), let end = file[start...].firstIndex(of: 10) {
                 start = end + 1
@@ -131,8 +146,8 @@ struct CopyJudge {
             guard case .reply(_, let length) = parser.next(file.span.raw.from(start)),
                 let words = (try? Reply(file.span.raw.extracting(start..<start + length)))?.elements
             else { break }
-            commands.append(words.map { if case .bulk(let word) = $0 { word } else { [] } })
             start += length
+            commands.append((words.map { word -> [UInt8] in if case .bulk(let bytes) = word { bytes } else { [] } }, start))
         }
         return commands
     }
@@ -145,6 +160,17 @@ struct DataFiles {
 
     static func snapshot(on disk: SimulatedDisk) -> DataFiles? {
         (try? disk.read("\(workingFolder())/dump.rdb", from: 0, count: .max)).map { DataFiles(snapshot: $0) }
+    }
+
+    /// How much of the first increment has been written, if that is known to be so many bytes at least. Zeros follow.
+    static func writtenBytes(on disk: SimulatedDisk, atLeast known: Int) -> Int {
+        var end = known
+        while let piece = try? disk.read("\(workingFolder())/appendonlydir/appendonly.aof.1.incr.aof", from: end, count: 1024),
+            let last = piece.lastIndex(where: { $0 != 0 })
+        {
+            end += last + 1
+        }
+        return end
     }
 
     /// Nil while there is no manifest.

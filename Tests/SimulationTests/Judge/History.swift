@@ -108,8 +108,8 @@ final class History {
         let operation = keys.isEmpty && !command.keys.isEmpty ? nil : operations[Spelling(name: command.name, key: keys.first)]
         let request = operation.flatMap { owners[ObjectIdentifier($0)] }
         memory.sample(shard, of: core, before: request)
+        scheduler.running?.owedNanos += request?.costNanos ?? 500
         guard let operation, let request else { return }
-        scheduler.running?.owedNanos += request.costNanos
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }
         request.ranAt = min(request.ranAt, nextEvent())
@@ -119,7 +119,7 @@ final class History {
         operation.time = (command.now, command.lateMillis)
         for key in used {
             if command.way == .visit || request.mayBlock { accesses[key].removeAll { $0.request === request } }
-            accesses[key].append(Access(request: request, writes: operation.template.writes))
+            accesses[key].append(Access(request: request, writes: operation.writes(key)))
         }
     }
 

@@ -76,8 +76,6 @@ extension Reply {
 final class Reference {
     struct Version {
         let state: KeyState
-        /// The versions that the same request has made.
-        var siblings: [(place: Place, version: Int)] = []
         var request: Request?
     }
 
@@ -170,7 +168,7 @@ final class Reference {
                 guard told > read.sentAt else { throw Finding(.message, "\(read) was tracked, and \(request) has changed the key") }
             }
         }
-        for (place, version) in changed { versions[place]?[version].siblings = changed }
+        request.versions = changed
     }
 }
 

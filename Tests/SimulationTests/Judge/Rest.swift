@@ -1,3 +1,5 @@
+import Keyspace
+import MemoryBudget
 import Wire
 
 @testable import Node
@@ -8,8 +10,8 @@ extension CoreState {
         var found: [String] = []
         func check(_ isFine: Bool, _ name: String) { if !isFine { found.append("core \(id.index) has \(name)") } }
         check(ordering.locks.isIdle, "locks")
-        check(ordering.heldSince.isEmpty, "a hold on its time")
-        check(node.mail.inboxes[id.index].timedCount == 0, "a count of fenced work that is not 0")
+        check(ordering.holds.isEmpty, "a hold on its time")
+        check(node.mail.inboxes[id.index].fencedCount == 0, "a count of fenced work that is not 0")
         check(ordering.roomWaits.isEmpty, "writes that wait for room")
         check(ordering.dependencies.isEmpty, "dependencies")
         check(ordering.waves.isEmpty, "a wave")
@@ -23,6 +25,12 @@ extension CoreState {
         check(node.multiWrites.areDone, "counted writes across cores")
         check(node.waiterCount.value.load(ordering: .relaxed) == 0, "counted waiters")
         return found
+    }
+
+    var memorySummary: String {
+        "core \(id.index) has \(shard.keyCount) keys, \(shard.evictableCount) of them evictable under \(tuning.eviction.policy), and counts "
+            + "\(pressure.used) bytes under a limit of \(tuning.maxMemory)"
+            + (memory.groups.isInUse ? "; its part of the group is \(shard.footprint(ofGroup: 1))" : "")
     }
 }
 

@@ -29,6 +29,8 @@ struct Generator {
     private var templates: [Template] = []
     private let valueBytesMax: Int
     private let ttlMillisMax: Int
+    /// No witness sees a hash field expire. So the judge can neither tell when its hash has gone, nor follow a clock that is set back.
+    private let expiresFields: Bool
     private var serial = 0
     /// In a cluster, the hash tag of the request that is being made.
     private var tag: Int?
@@ -42,6 +44,8 @@ struct Generator {
         let hasLimit = scenario[.memoryLimit] || scenario[.keyGroup]
         valueBytesMax = scenario[.largeValues] ? 100_000 : hasLimit ? random.pick([100, 3000, 8000]) : 8
         ttlMillisMax = random.pick([3, 10, 40, 200, 100_000])
+        let expiresFields = !scenario[.clockSteps] && !scenario[.wholeShards] && random.once(in: 2)
+        self.expiresFields = expiresFields
         let families = [.string] + Family.allCases.dropFirst().filter { _ in random.once(in: 4) }
         let rarity = random.pick([2, 4, 20])
         var chosen = Template.common.filter { _ in random.once(in: 2) } + [Self.set]
@@ -157,7 +161,7 @@ struct Generator {
                 words.append(self.word(word, wallMillis: wallMillis))
                 continue
             }
-            guard let key = fixed ?? key(of: Family(rawValue: String(word.dropFirst()))),
+            guard let key = fixed ?? key(of: Family(rawValue: word.dropFirst().lowercased())),
                 tag == nil || space.keys[key].tag == tag
             else { return nil }
             keys.append(key)
@@ -169,9 +173,11 @@ struct Generator {
 
     /// The bytes of a HyperLogLog depend on the way that it took, so no command for other keys gets one.
     private mutating func key(of family: Family?) -> Int? {
-        let choices = space.keys.indices.filter {
-            let key = space.keys[$0]
-            return (family.map { key.family == $0 } ?? (key.family != .hyperLogLog)) && (tag == nil || key.tag == tag)
+        let choices = space.keys.indices.filter { number in
+            let key = space.keys[number]
+            guard tag == nil || key.tag == tag else { return false }
+            if let family { return key.family == family }
+            return key.family != .hyperLogLog && !(expiresFields && key.family == .hash)
         }
         return choices.isEmpty ? nil : random.pick(choices)
     }
@@ -186,8 +192,7 @@ struct Generator {
         case "#m": text = "m\(random.below(5))"
         case "#n": text = "\(1 + random.below(9))"
         case "#ms": text = "\(1 + random.below(ttlMillisMax))"
-        // No witness sees a field expire, so the judge could not follow a clock that is set back.
-        case "#field": text = "\(scenario[.clockSteps] ? 100_000_000 : 1 + random.below(ttlMillisMax))"
+        case "#field": text = "\(expiresFields ? 1 + random.below(ttlMillisMax) : 100_000_000)"
         // Several keys get the same deadline.
         case "#at": text = "\((wallMillis + Int64(random.below(ttlMillisMax))) / 8 * 8 + 8)"
         case "#second": text = "\(wallMillis / 1000 + 1)"

@@ -14,6 +14,11 @@ final class Operation {
     /// The time at which it ran last; nil if it has not.
     var time: (now: UnixMillis, lateMillis: Int32)?
 
+    func writes(_ key: Int) -> Bool {
+        template.writes
+            && (template.isForWholeShards || zip(keys, keyPlaces).contains { $0 == key && template.words[$1].last?.isLowercase == true })
+    }
+
     init(_ template: Template, words: [[UInt8]], keys: [Int], keyPlaces: [Int]) {
         (self.template, self.words, self.keys, self.keyPlaces) = (template, words, keys, keyPlaces)
     }
@@ -49,6 +54,8 @@ final class Request: CustomStringConvertible {
     var sent = (instant: Instant.past, wallMillis: Int64(0))
     /// By how many bytes it has made the shards grow.
     var growth = 0
+    /// What it has changed in the serial history.
+    var versions: [(place: Place, version: Int)] = []
 
     init(_ form: Form, _ operations: [Operation] = [], wire: [[[UInt8]]] = []) {
         (self.form, self.operations, self.wire) = (form, operations, wire)

@@ -2,6 +2,7 @@ import Commands
 import Wire
 
 /// A form of a command. `$` and a letter stand for a key of a `Family`, `$k` for any key, and `#` for a value (see `Generator.word`).
+/// A capital letter marks a key that a write only reads.
 /// A leading `~` says that the elements of the reply have no order, and `?` that the reply depends on chance or on the node's layout.
 struct Template: Sendable {
     let words: [String]
@@ -24,8 +25,7 @@ struct Template: Sendable {
         isForWholeShards = words.contains("BY") || !words.contains { $0.hasPrefix("$") }
     }
 
-    var families: [Family] { words.compactMap { $0.hasPrefix("$") ? Family(rawValue: String($0.dropFirst())) : nil } }
-    var keyCount: Int { words.count { $0.hasPrefix("$") } }
+    var families: [Family] { words.compactMap { $0.hasPrefix("$") ? Family(rawValue: $0.dropFirst().lowercased()) : nil } }
 }
 
 /// Keys that are meant for one type. Their names begin with this letter.
@@ -58,8 +58,8 @@ extension Template {
         """
         DECR $s; DECRBY $s #n; GETDEL $s; GETEX $s PX #ms; GETEX $s PERSIST; GETRANGE $s 0 #n; GETSET $s #v; INCR $s; INCRBY $s #n
         INCRBYFLOAT $s 1.5; PSETEX $s #ms #v; SETEX $s 1 #v; SETNX $s #v; STRLEN $s; SUBSTR $s 0 #n; SET $s #n KEEPTTL GET; ?GETS $s
-        BITCOUNT $s; BITFIELD $s INCRBY u8 #big 1; BITFIELD_RO $s GET u8 0; BITOP OR $s $s $s; BITPOS $s 1; GETBIT $s #n
-        SETBIT $s #bits 1; COPY $k $k REPLACE; COPY $k $k DB #db; ?DUMP $k; MOVE $k #db; ?OBJECT ENCODING $k; ?MEMORY USAGE $k
+        BITCOUNT $s; BITFIELD $s INCRBY u8 #big 1; BITFIELD_RO $s GET u8 0; BITOP OR $s $S $S; BITPOS $s 1; GETBIT $s #n
+        SETBIT $s #bits 1; COPY $K $k REPLACE; COPY $K $k DB #db; ?DUMP $k; MOVE $k #db; ?OBJECT ENCODING $k; ?MEMORY USAGE $k
         RENAME $k $k; RENAMENX $k $k; RESTORE $s #ms #dump REPLACE; TOUCH $k $k; TYPE $k; UNLINK $k $k $k; DEL $k; ?LCS $p $p LEN
         EXPIRE $k 1; EXPIREAT $k #second; EXPIRETIME $k; PERSIST $k; PEXPIREAT $k #at; PEXPIRETIME $k; TTL $k; PEXPIRE $k 0
         DELEX $s IFNE #m; DELIFEQ $s #n; DIGEST $s; MSETEX 2 $s #v $s #v PX #ms; INCREX $s PX #ms; ?LEASE.GET $s #ms PEEK
@@ -74,24 +74,24 @@ extension Template {
         LINDEX $l 0; LINSERT $l BEFORE #m #v; LLEN $l; LMOVE $l $l LEFT RIGHT; LMPOP 2 $l $l LEFT; LPOP $l; LPOS $l #m; LPUSH $l #v
         LPUSHX $l #v; LRANGE $l 0 -1; LREM $l 0 #m; LSET $l 0 #v; LTRIM $l 0 #n; RPOP $l; RPOPLPUSH $l $l; RPUSH $l #m #v; RPUSH $l #v
         RPUSHX $l #v; BLMOVE $l $l LEFT RIGHT #wait; BLMPOP #wait 2 $l $l LEFT; BLPOP $l $l #wait; BRPOP $l #wait; BRPOPLPUSH $l $l #wait
-        SORT $l ALPHA STORE $l; SORT_RO $l ALPHA; SORT $t BY nosuch* ALPHA LIMIT 0 0
-        SADD $t #m #m; SADD $t #v; SCARD $t; ~SDIFF $t $t; SDIFFSTORE $t $t $t; ~SINTER $t $t; SINTERCARD 2 $t $t; SINTERSTORE $t $t $t
+        SORT $L ALPHA STORE $l; SORT_RO $l ALPHA; SORT $t BY nosuch* ALPHA LIMIT 0 0
+        SADD $t #m #m; SADD $t #v; SCARD $t; ~SDIFF $t $t; SDIFFSTORE $t $T $T; ~SINTER $t $t; SINTERCARD 2 $t $t; SINTERSTORE $t $T $T
         SISMEMBER $t #m; ~SMEMBERS $t; SMISMEMBER $t #m #m; SMOVE $t $t #m; SPOP $t; ?SRANDMEMBER $t; SREM $t #m; ?SSCAN $t 0
-        ~SUNION $t $t $t; SUNIONSTORE $t $t $t
-        ZADD $z #n #m #n #m; ZADD $z #n #v; ZCARD $z; ZCOUNT $z 0 #n; ZDIFF 2 $z $z; ZDIFFSTORE $z 2 $z $z; ZINCRBY $z #n #m
-        ZINTER 2 $z $z; ZINTERCARD 2 $z $z; ZINTERSTORE $z 2 $z $z; ?ZLEXCOUNT $z - +; ZMPOP 2 $z $z MIN; ZMSCORE $z #m #m; ZPOPMAX $z
-        ZPOPMIN $z; ?ZRANDMEMBER $z; ZRANGE $z 0 -1; ?ZRANGEBYLEX $z - +; ZRANGEBYSCORE $z 0 #n; ZRANGESTORE $z $z 0 -1; ZRANK $z #m
+        ~SUNION $t $t $t; SUNIONSTORE $t $T $T
+        ZADD $z #n #m #n #m; ZADD $z #n #v; ZCARD $z; ZCOUNT $z 0 #n; ZDIFF 2 $z $z; ZDIFFSTORE $z 2 $Z $Z; ZINCRBY $z #n #m
+        ZINTER 2 $z $z; ZINTERCARD 2 $z $z; ZINTERSTORE $z 2 $Z $Z; ?ZLEXCOUNT $z - +; ZMPOP 2 $z $z MIN; ZMSCORE $z #m #m; ZPOPMAX $z
+        ZPOPMIN $z; ?ZRANDMEMBER $z; ZRANGE $z 0 -1; ?ZRANGEBYLEX $z - +; ZRANGEBYSCORE $z 0 #n; ZRANGESTORE $z $Z 0 -1; ZRANK $z #m
         ZREM $z #m; ZREMRANGEBYLEX $z - +; ZREMRANGEBYRANK $z 0 0; ZREMRANGEBYSCORE $z 0 2; ZREVRANGE $z 0 -1; ?ZREVRANGEBYLEX $z + -
-        ZREVRANGEBYSCORE $z #n 0; ZREVRANK $z #m; ?ZSCAN $z 0; ZSCORE $z #m; ZUNION 2 $z $z; ZUNIONSTORE $z 2 $z $z
+        ZREVRANGEBYSCORE $z #n 0; ZREVRANK $z #m; ?ZSCAN $z 0; ZSCORE $z #m; ZUNION 2 $z $z; ZUNIONSTORE $z 2 $Z $Z
         BZMPOP #wait 2 $z $z MIN; BZPOPMAX $z $z #wait; BZPOPMIN $z #wait
         XADD $x * f #v; XADD $x MAXLEN 3 * f #m; XADD $x #id f #m; XDEL $x #id; XLEN $x; XRANGE $x - +; XREVRANGE $x + -; XTRIM $x MAXLEN 1
         XREAD STREAMS $x $x 0 0; XGROUP CREATE $x g 0 MKSTREAM; XREADGROUP GROUP g #m COUNT 1 STREAMS $x >; XACK $x g #id
         XCLAIM $x g #m 0 #id; XAUTOCLAIM $x g #m 0 0; XPENDING $x g; ?XINFO GROUPS $x; XSETID $x #id; XACKDEL $x g IDS 1 #id
         XDELEX $x IDS 1 #id; XNACK $x g FAIL IDS 1 #id; XCFGSET $x IDMP-MAXSIZE #n
-        PFADD $p #m; ?PFCOUNT $p $p; PFMERGE $p $p $p
-        GEOADD $g #n #n #m; GEODIST $g #m #m; GEOHASH $g #m; GEOPOS $g #m; GEORADIUS $g 5 5 500 km ASC STORE $g
+        PFADD $p #m; ?PFCOUNT $p $p; PFMERGE $p $P $P
+        GEOADD $g #n #n #m; GEODIST $g #m #m; GEOHASH $g #m; GEOPOS $g #m; GEORADIUS $G 5 5 500 km ASC STORE $g
         ~GEORADIUS_RO $g 5 5 500 km; ~GEORADIUSBYMEMBER $g #m 500 km; ~GEORADIUSBYMEMBER_RO $g #m 500 km
-        ~GEOSEARCH $g FROMLONLAT 5 5 BYRADIUS 500 km; GEOSEARCHSTORE $g $g FROMLONLAT 5 5 BYRADIUS 500 km
+        ~GEOSEARCH $g FROMLONLAT 5 5 BYRADIUS 500 km; GEOSEARCHSTORE $g $G FROMLONLAT 5 5 BYRADIUS 500 km
         """)
 
     /// They need no memory, so with only these no key may be evicted.

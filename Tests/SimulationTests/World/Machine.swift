@@ -75,9 +75,10 @@ final class Machine {
         var tuning = CoreTuning(settings)
         tuning.realtime = .no
         for index in 0..<cores { cpus.append(SimulatedCPU(CoreID(index), of: node, in: world, tuning: tuning)) }
-        guard !settings.log.isOn || node.aof.prepareStart(settings, node.logger) else {
-            throw Finding(.copy, "the node refuses to start from its AOF")
-        }
+        guard settings.log.isOn else { return }
+        guard node.aof.prepareStart(settings, node.logger) else { throw Finding(.copy, "the node refuses its AOF") }
+        let job = try node.aof.start.withLock { $0 }.loadJob(settings, disk, coreCount: cores)
+        node.persistence.load.withLock { $0 = job }
     }
 
     static func makeShard() -> Shard {
@@ -86,6 +87,8 @@ final class Machine {
         guard let shard = Shard(memory) else { preconditionFailure("there is no address space for a shard") }
         return shard
     }
+
+    var isServing: Bool { node.isServing.load(ordering: .relaxed) && cpus.allSatisfy { !$0.core.state.conditions.contains(.loading) } }
 
     func owner(of key: [UInt8]) -> Int { cpus[0].core.state.owner(of: key.span.raw).index }
 

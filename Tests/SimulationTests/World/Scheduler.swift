@@ -7,6 +7,7 @@ final class Scheduler: SimulatedTime {
     /// When the wall clock was set, and its times before and after in milliseconds.
     private(set) var clockSteps: [(at: Instant, from: Int64, to: Int64)] = []
 
+    private(set) var turns = 0
     var random: SimulatedRandom
     /// A core stalls at one of so many looks at the clock; 0 for never.
     var stallRarity = 0
@@ -18,6 +19,9 @@ final class Scheduler: SimulatedTime {
     private var cpus: [SimulatedCPU] = []
     /// The cores that are in a turn, the one that runs last.
     private var stack: [SimulatedCPU] = []
+
+    /// Looks at the clock since the latest command or the start of the turn.
+    private var looks: UInt64 = 0
 
     init(seed: UInt64) { random = SimulatedRandom(seed: seed) }
 
@@ -48,7 +52,9 @@ final class Scheduler: SimulatedTime {
 
     func readCycles() -> UInt64 {
         payForCommand()
-        advance(by: 20)
+        // A loop that looks at the clock again and again is doing work too.
+        advance(by: 20 << min(10, looks / 6))
+        looks += 1
         if let cpu = running, stallRarity > 0, random.once(in: stallRarity) {
             let began = monotonic
             pass(nanos: UInt64(random.pick([100, 500, 2000, 10_000]) * (1 + random.below(1000))))
@@ -58,7 +64,9 @@ final class Scheduler: SimulatedTime {
     }
 
     func payForCommand() {
-        if let cpu = running, cpu.owedNanos > 0 { pass(nanos: exchange(&cpu.owedNanos, with: 0)) }
+        guard let cpu = running, cpu.owedNanos > 0 else { return }
+        pass(nanos: exchange(&cpu.owedNanos, with: 0))
+        looks = 0
     }
 
     private func pass(nanos: UInt64) {
@@ -99,7 +107,8 @@ final class Scheduler: SimulatedTime {
 
     private func turn(_ cpu: SimulatedCPU) {
         advance(by: UInt64(2000 + random.below(20_000)))
-        (cpu.isInTurn, cpu.stalledNanos) = (true, 0)
+        (cpu.isInTurn, cpu.stalledNanos, looks) = (true, 0, 0)
+        turns += 1
         stack.append(cpu)
         cpu.turn()
         payForCommand()

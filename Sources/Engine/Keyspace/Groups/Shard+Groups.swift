@@ -97,7 +97,7 @@ extension Shard {
 
     // MARK: Limits
 
-    /// Set by the shard when a group passes its ceiling, and by the core for what it knows of other shards. A replica only counts.
+    /// Set by the shard when a group passes its ceiling or its alarm, and by the core for what it knows of other shards. A replica only counts.
     package var isGroupStrained: Bool {
         @inline(__always) get { ledger.isStrained && !isReplaying }
         set { ledger.isStrained = newValue }

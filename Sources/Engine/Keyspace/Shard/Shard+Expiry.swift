@@ -138,13 +138,6 @@ extension Shard {
         return due
     }
 
-    /// The earliest time from `now` on at which the shard can show its keys. A clock that has been set back by more than a second
-    /// is followed.
-    package mutating func earliestTime(from now: UnixMillis) -> UnixMillis {
-        if expiredThrough.rawValue - 1000 > now.rawValue { expiredThrough = UnixMillis(rawValue: 0) }
-        return max(now, UnixMillis(rawValue: expiredThrough.rawValue + 1))
-    }
-
     /// How many of the database's keys expire.
     public func expiringCount(in index: DatabaseIndex) -> Int { databases[index].table.expiringCount }
 

@@ -8,7 +8,11 @@ struct EvictionWork {
     var pending = 0
     /// Bytes of the shard at the end of the last turn: what is more now has come in since.
     var usedBytesBefore = 0
-    /// Bytes evicted since then, and the time that took.
+    /// Bytes that the writes of earlier turns have added above the limit, and that have not been freed since.
+    var unpaid = 0
+    /// A write has been let in above the limit in this turn.
+    var hasAdmitted = false
+    /// Bytes evicted since the last turn, and the time that took.
     var freedThisTurn = 0
     var cyclesThisTurn: UInt64 = 0
     /// Work is left over: the next turn must not sleep.

@@ -25,42 +25,55 @@ extension Evictor {
     // MARK: Before a write
 
     /// Whether a write that may bring so many bytes may run although the keys are above the limit. It may if eviction brings
-    /// them below the limit, or frees what the write brings. Where the keys to evict are on other cores, those are told, and
-    /// the write runs up to a 64th above the limit; beyond that it waits for them. No write makes an overdrawn node worse.
+    /// them below the limit, or frees what the write brings and what this core's earlier writes have added above the limit. Where the
+    /// keys to evict are on other cores, those are told, and the write runs up to a 64th above the limit; beyond that it waits for them.
+    /// So a core exceeds the limit by one write at most, however much more than their size the writes store.
     ///
-    /// No clock stops the eviction for one write: it is work in proportion to the write itself, and refusing a write because
+    /// No clock stops the eviction for what a write brings: it is work in proportion to the write itself, and refusing a write because
     /// the machine is slow would be an error that nobody could explain. A write is refused only if nothing is left to evict. But
     /// after some writes the others wait for the next turn, because no client is answered before this turn ends.
+    /// - Parameter mayWait: if false, this core evicts whatever keys it has. The answer is then `later` only if those are too few to
+    ///   pay for its earlier writes.
     mutating func makeRoom(
-        _ bytes: Int, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
+        _ bytes: Int, mayWait: Bool = true, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
     ) -> Room {
         if !pressure(of: shard).isOver { return .made }
-        let room = evictForWrite(of: bytes, on: &shard, locks: locks, at: moment)
+        var room = evictForWrite(of: bytes, mayWait: mayWait, on: &shard, locks: locks, at: moment)
+        if room == .later, !mayWait, unpaidGrowth(of: shard) <= scale / 64 { room = .made }
+        if room == .made { work.hasAdmitted = true }
         if room == .none { (work.lackedRoomBefore, work.lackedRoomAt) = (work.lackedRoomAt, moment.instant) }
         return room
     }
 
+    /// The part of the excess that this core's writes have added.
+    func unpaidGrowth(of shard: borrowing Shard) -> Int {
+        min(pressure(of: shard).excess, max(0, work.unpaid + shard.usedBytes(of: scope) - work.usedBytesBefore))
+    }
+
     private mutating func evictForWrite(
-        of bytes: Int, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
+        of bytes: Int, mayWait: Bool, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
     ) -> Room {
         guard settings.policy != .noEviction else { return .none }
-        if work.cyclesThisTurn > Cycles.ticks(micros: EvictionWork.microsPerTurn) { return .later }
+        let slice = Cycles.ticks(micros: EvictionWork.microsPerTurn)
+        if mayWait, work.cyclesThisTurn > slice { return .later }
         surveyIfDue(&shard, isEvicting: true, at: moment)
-        let (wanted, instant) = (min(pressure(of: shard).excess, bytes), moment.instant)
+        let (unpaid, instant) = (unpaidGrowth(of: shard), moment.instant)
+        let wanted = min(pressure(of: shard).excess, bytes + unpaid)
         let othersHaveKeys = coreCount > 1 && others.evictable > 0
         var choice = Choice()
-        if othersHaveKeys,
+        if othersHaveKeys, mayWait || unpaid <= scale / 64,
             instant.nanoseconds(since: work.waitingSince ?? instant) < EvictionWork.patienceNanos
         {
-            // A large key goes only for a debt, so that it is no likelier to go for lying where the writes arrive.
+            // Only a debt takes a large key. Otherwise it would be likelier to go for lying on the core that gets the writes.
             choice = Choice(
                 score: barScore(on: shard, at: moment.now), bytesMax: max(bytes, scale / 256))
         }
-        let freed = evict(atLeast: wanted, within: .max, choice, from: &shard, locks: locks, at: moment.now)
+        let cycles = mayWait && unpaid > bytes ? slice : .max
+        let freed = evict(atLeast: wanted, within: cycles, choice, from: &shard, locks: locks, at: moment.now)
         let isNear = pressure(of: shard).excess + bytes <= scale / 64
         if isNear { work.waitingSince = nil }
         if freed.bytes >= wanted { return .made }
-        // The remaining candidates are locked by a transaction, which is about to end, or have yet to be found.
+        // The time is over, or the remaining candidates are locked by a transaction, or have yet to be found.
         if !freed.isExhausted { return .later }
         guard othersHaveKeys else { return .none }
         // A write does not wait for ever for cores that report evictable keys and evict none.
@@ -89,7 +102,12 @@ extension Evictor {
     ) {
         let (pressure, instant, growth) = (pressure(of: shard), moment.instant, growth(of: shard))
         work.noteExceeding(pressure.isOver, at: instant)
-        defer { forgetGrowth(of: shard) }
+        defer {
+            // What a load or a copy brings is no write's doing.
+            let unpaid = pace == .ahead || work.hasAdmitted ? unpaidGrowth(of: shard) : 0
+            forgetGrowth(of: shard)
+            work.unpaid = unpaid
+        }
         guard settings.policy != .noEviction else { return dropDebts() }
         followHistory(on: &shard)
         let ahead = pressure.counting(committed: committed)
@@ -220,7 +238,7 @@ extension Evictor {
                 isExhausted = true
                 break
             }
-            if isSpared || hasLocks && locks.isLocked(hash: shard.hash(of: victim).rawValue) {
+            if isSpared || hasLocks && locks.isInUse(hash: shard.hash(of: victim).rawValue) {
                 skipped += 1
                 if skipped > EvictionWork.skippedMax { break }
                 continue

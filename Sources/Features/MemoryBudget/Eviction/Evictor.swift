@@ -55,6 +55,7 @@ package struct Evictor {
     /// What is there now causes no debt.
     mutating func forgetGrowth(of shard: borrowing Shard) {
         (work.usedBytesBefore, work.freedThisTurn, work.cyclesThisTurn) = (shard.usedBytes(of: scope), 0, 0)
+        (work.unpaid, work.hasAdmitted) = (0, false)
     }
 
     // MARK: The totals

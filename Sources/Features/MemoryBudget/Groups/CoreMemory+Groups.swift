@@ -60,8 +60,10 @@ extension CoreMemory {
             ? -1
             : total <= reserved
                 ? held + reserved - total : Int(Double(held) * Double(reserved) / Double(total))
-        shard.setBounds(
-            ofGroup: group, floor: floor, ceiling: most == 0 ? .max : most - elsewhere, elsewhere: elsewhere)
+        let ceiling = most == 0 ? .max : most - elsewhere
+        // Cores that all grow fast would otherwise each take the room that is free.
+        let alarm = most == 0 || coreCount == 1 ? ceiling : min(ceiling, held + growthStep(under: most))
+        shard.setBounds(ofGroup: group, floor: floor, ceiling: ceiling, alarm: alarm, elsewhere: elsewhere)
         let isOver = most > 0 && total > most
         groups.shared?.setOver(isOver, group: group)
         return isOver
@@ -87,7 +89,7 @@ extension CoreMemory {
     ) {
         // Before the other cores hear of it, and evict for it.
         if pace != nil, let victim = shard.outgrownKey() {
-            guard !locks.isLocked(hash: shard.hash(of: victim).rawValue) else { return }
+            guard !locks.isInUse(hash: shard.hash(of: victim).rawValue) else { return }
             shard.evict(victim)
         }
         while let group = shard.takeChangedGroup() {

@@ -49,7 +49,7 @@ extension CoreState {
     }
 
     private var isBetweenCommands: Bool {
-        !timeStands && !journaling.isCollecting && !effects.isInTransaction
+        !clock.isStopped && !journaling.isCollecting && !effects.isInTransaction
     }
 
     private mutating func serveOrDefer(_ hash: KeyHash, after holder: Step?) {

@@ -13,7 +13,7 @@ extension CoreState {
             !connections[index].flags.contains(.closing)
         else { return false }
         pacing.noteReceived(from: socket)
-        connections[index].lastActiveAt = now.rawValue
+        (connections[index].lastActiveAt, connections[index].lastInputAt) = (now.rawValue, instant)
         statistics.counters.bytesReceived &+= UInt64(bytes)
         statistics.counters.receives &+= 1
         return true

@@ -6,36 +6,37 @@ import Reactor
 import Wire
 
 extension CoreState {
-    /// Runs an MGET or MCREAD that `lendsValues` for a connection of this core. Returns the bytes not copied.
+    /// Runs a call that `lendsValues` for a connection of this core. Returns the bytes not copied.
     @inline(never) mutating func executeLending(
         _ index: ConnectionIndex, _ call: borrowing Call, since start: Int
     )
         -> Int
     {
-        shard.loans = []
+        // A script reads its replies, and a borrowed shard's loans would be ended on the wrong core.
+        if !connections[index].flags.contains(.scriptClient), !lending.isHolding { shard.loans = [] }
         if effects.isOn {
             executeLogged(index, call)
         } else {
             Executor.execute(call, on: &shard, reply: &connections[index].reply)
         }
         guard let loans = shard.loans.take(), !loans.isEmpty else { return 0 }
-        return attach(loans, to: index, since: start, isPlainGet: false)
+        return attach(
+            loans.map { LentValue($0, from: id, since: start) }, to: index, since: start, isPlainGet: false)
     }
 
     /// The reply since `start` ends with the frame of a value that this shard has lent. Returns the bytes not copied.
     @inline(never) mutating func attach(_ loan: ValueLoan, to index: ConnectionIndex, since start: Int) -> Int
     {
         let placed = PlacedLoan(loan, frameEnd: connections[index].reply.buffer.count)
-        return attach([placed], to: index, since: start, isPlainGet: true)
+        return attach([LentValue(placed, from: id, since: start)], to: index, since: start, isPlainGet: true)
     }
 
     /// The reply since `start` has the frames of values that this shard has lent. Returns the bytes not copied.
-    private mutating func attach(
-        _ loans: [PlacedLoan], to index: ConnectionIndex, since start: Int, isPlainGet: Bool
-    ) -> Int {
-        let (lent, isNext) = (
-            loans.map { LentValue($0, from: id, since: start) }, connections[index].order.isEmpty
-        )
+    @discardableResult
+    mutating func attach(_ lent: [LentValue], to index: ConnectionIndex, since start: Int, isPlainGet: Bool)
+        -> Int
+    {
+        let isNext = connections[index].order.isEmpty
         if !connections[index].reply.isOverLimit {
             if mayAttach(to: index, isSimple: isPlainGet && isNext) {
                 if isNext {
@@ -78,7 +79,7 @@ extension CoreState {
     /// - Parameter isSimple: it is the reply to a GET, and no other comes before it. `stampede-prefix` may rewrite all others.
     private func mayAttach(to index: ConnectionIndex, isSimple: Bool) -> Bool {
         let copies = connections[index].flags.contains(anyOf: [
-            .scriptClient, .replicationLink, .silenced, .executing, .tracking, .hasWaitingReads,
+            .scriptClient, .replicationLink, .silenced, .tracking, .hasWaitingReads,
             .awaitsReplicas, .dropsOutput, .closing,
         ])
         return !copies && connections[index].wait != .firstAttempt && zeroCopy == nil

@@ -27,11 +27,11 @@ extension Core where Ring: ~Copyable {
         }
         let evictedBefore = state.statistics.counters.evictionCycles
         if state.coreCount > 1 { state.office.wokeUp() }
+        // Before the clock: a thread that is held up in between then looks at the clock again too early, and not too late.
+        let cyclesAtBegin = Cycles.now()
         state.instant = ring.now()
         state.admin.ring = ring.counters
-        state.now = state.background.clock.read(at: state.instant) { ring.wallClockNanos() }
-        let cyclesAtBegin = Cycles.now()
-        state.nowCycles = cyclesAtBegin
+        state.readClock(at: state.instant, cycles: cyclesAtBegin) { (ring.wallClockNanos(), ring.now()) }
         if state.pacing.isOver(at: state.instant) { pace() }
         if state.awaitsStart { state.beginStartIfPrepared() }
         if state.tuning.maxMemory > 0 || state.memory.groups.isInUse {
@@ -40,7 +40,7 @@ extension Core where Ring: ~Copyable {
 
         state.takeUpPostponed()
         if state.coreCount > 1 {
-            state.office.beginTurn(atMillis: state.now.rawValue)
+            state.panel.turnBeganAt.store(state.instant.nanoseconds, ordering: .relaxed)
             state.drainOlderMail()
             state.drainMail()
         }
@@ -66,6 +66,7 @@ extension Core where Ring: ~Copyable {
         }
         flush()
         if state.lending.isHolding { settleBorrowedShards() }
+        if state.coreCount > 1 { state.panel.turnBeganAt.store(.max, ordering: .relaxed) }
         if state.slice.timer.phase != nil { endTimedTurn(evictedBefore: evictedBefore) }
         state.sampler.turn = (state.instant, Cycles.now() &- cyclesAtBegin)
         state.statistics.counters.noteTurn(cycles: state.sampler.turn.cycles)

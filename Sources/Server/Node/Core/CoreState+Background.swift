@@ -87,7 +87,7 @@ extension CoreState {
     }
 
     /// What a transaction has found must be there for all of it.
-    private var timeToExpire: UnixMillis { ordering.heldSince.reduce(now, min) }
+    private var timeToExpire: UnixMillis { ordering.holds.timeToExpire(at: now) }
 
     /// What has expired is removed by itself. A log that is being replayed may still prolong what seems to be over.
     private var expiresActively: Bool {
@@ -179,7 +179,7 @@ extension CoreState {
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         var deadline = featuresDeadline(before: background.nextRound)
         // Whoever holds keys here wakes this core when he lets them go.
-        if expiresActively, !isExpirySuspended, ordering.heldSince.isEmpty, let due = shard.nextExpiryDue {
+        if expiresActively, !isExpirySuspended, ordering.holds.isEmpty, let due = shard.nextExpiryDue {
             let millis = UInt64(max(0, due.rawValue - now.rawValue))
             deadline = min(deadline, instant.advanced(byMillis: millis))
         }

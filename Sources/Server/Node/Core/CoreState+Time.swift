@@ -2,52 +2,72 @@ import Commands
 import Keyspace
 import Reactor
 
+// Keeps `CoreClock` in step with the wall clock and with the waves in the mail, and gives steps their time.
 extension CoreState {
-    /// Time goes on in the middle of a turn too. Behind something slow what lives for a moment only would else be born dead, and
-    /// a lock be somebody else's before its owner hears that he has it.
+    /// The time at which a request that runs at once sees deadlines.
+    @inline(__always) var now: UnixMillis { clock.now }
+
+    /// Takes a reading of the clocks.
+    /// - Parameter look: reads the wall clock, and after it the monotonic clock.
+    @inline(__always)
+    mutating func readClock(at instant: Instant, cycles: UInt64, look: () -> (wall: Int64, after: Instant)) {
+        let nanos = background.clock.read(at: instant, node.wallClock, look: look)
+        clock.read(wallNanos: nanos, cycles: cycles, milliCycles: tuning.milliCycles)
+        advanceTime()
+    }
+
+    /// Time goes on in the middle of a turn too. Otherwise a lock that is taken behind something slow would have expired before its
+    /// owner hears of it.
     /// - Parameter cycles: what the processor's counter says.
     @inline(__always)
     mutating func followTime(to cycles: UInt64) {
-        if cycles &- nowCycles >= tuning.milliCycles { passTime(to: cycles) }
+        if cycles >= clock.dueCycles { passTime(to: cycles) }
     }
 
-    /// Until `letTimePass` it is `time`, however long something takes: a transaction has one time.
-    /// - Returns: what time it is, and whether that stood still already.
-    mutating func stopTime(at time: UnixMillis) -> (UnixMillis, Bool) {
-        defer { (now, timeStands) = (time, true) }
-        return (now, timeStands)
+    @inline(never)
+    private mutating func passTime(to cycles: UInt64) {
+        guard cycles >= clock.endCycles else { return advanceTime() }
+        readClock(at: SystemClock.monotonic, cycles: cycles) {
+            (SystemClock.wallNanos, SystemClock.monotonic)
+        }
     }
 
-    /// Time goes on from what `stopTime` has returned.
-    mutating func letTimePass(from time: (UnixMillis, Bool)) { (now, timeStands) = time }
+    /// Brings `now` as near to the present as the waves in the mail allow.
+    @inline(__always)
+    mutating func advanceTime() {
+        if clock.isBehind { announcePresent() }
+    }
+
+    @inline(never)
+    private mutating func announcePresent() {
+        let wave =
+            coreCount == 1
+            ? nil : office.announce(millis: clock.present.rawValue, setBack: background.clock.setBackMillis)
+        clock.advance(notPast: wave.map { UnixMillis(rawValue: $0) })
+    }
 
     // MARK: One time for a step: see `Step`
 
-    /// What a fence has brought takes its place among those that want its keys. Until `endWait`, nothing ahead of it runs later than now.
-    mutating func beginWait() {
-        ordering.beginWait(ofWaveAt: now)
-        office.countWait(1)
-    }
-
-    mutating func endWait(since time: UnixMillis) {
-        ordering.endWait(ofWaveAt: time)
-        office.countWait(-1)
+    /// A part takes its place among those that want its keys.
+    mutating func queueTime(of part: Part, _ step: Step) {
+        part.mark = ordering.holds.mark
+        guard hasFenceTime(step) else { return }
+        (part.looked, part.hasFenceTime) = (now, true)
+        part.timeHold = ordering.holds.begin(at: now, isFenced: true)
     }
 
     /// A part has got its keys.
     mutating func readClock(for part: Part, of step: Step) {
         followTime(to: Cycles.now())
-        // It has had its fence's time since it was queued.
-        guard !part.waitsAtWaveTime else { return }
+        guard !part.hasFenceTime else { return }
         let stopsExpiry = step.stopsExpiry
-        if step.parts.count == 1, !step.isTimed, let time = ordering.timeOfWave(behind: part.queuedAt) {
-            // It must not expire a key that is alive for that wave on the other shards.
+        if step.parts.count == 1, !step.isTimed, let time = ordering.holds.timeOfWave(since: part.mark) {
             fixTime(of: step, at: time)
         }
-        part.looked = step.isTimed ? step.now : shard.earliestTime(from: now)
-        if stopsExpiry { ordering.stopExpiry(for: part, at: part.looked) }
+        part.looked = step.isTimed ? step.now : now
+        if stopsExpiry { part.timeHold = ordering.holds.begin(at: part.looked, isFenced: false) }
         if step.parts.count == 1, step.work.hold == nil, part.commands == nil, !step.isTimed {
-            fixTime(of: step, at: max(step.now, part.looked))
+            fixTime(of: step, at: part.looked)
         }
     }
 
@@ -59,21 +79,22 @@ extension CoreState {
         fixTime(of: step, at: isLate && mayCatchUp(step) ? now : earliest)
     }
 
-    /// Whether a step that holds its keys may go on to the present: nothing with an earlier time can wait behind it.
+    /// Whether a step that holds its keys may go on to the present: nothing waits behind it that has an earlier time, or whose
+    /// effects somebody may have seen on another shard.
     func mayCatchUp(_ step: Step) -> Bool {
         coreCount == 1
             || step.parts.allSatisfy {
-                office.timedCount(on: $0.core, afterRaisingTo: now.rawValue) == ($0.waitsAtWaveTime ? 1 : 0)
+                office.fencedCount(on: $0.core, afterRaisingTo: now.rawValue) == ($0.hasFenceTime ? 1 : 0)
             }
     }
 
     private func fixTime(of step: Step, at time: UnixMillis) {
         step.isTimed = true
-        let asked = exchange(&step.now, with: time)
+        let asked = exchange(&step.time, with: clock.time(at: time))
         switch step.work {
-        case .relay(let relay): relay.batch.setTime(step.now)
-        case .hold(let hold): hold.time = step.now
-        case .planned(let command, let planning) where step.now != asked:
+        case .relay(let relay): relay.batch.setTime(step.now, lateMillis: step.time.lateMillis)
+        case .hold(let hold): hold.time = step.time
+        case .planned(let command, let planning) where step.time != asked:
             // The plan has turned relative times into deadlines.
             let request = step.request
             planning.plan = Plan(
@@ -81,20 +102,5 @@ extension CoreState {
                 isAlone: step.parts.count == 1)
         default: break
         }
-    }
-
-    @inline(never)
-    private mutating func passTime(to cycles: UInt64) {
-        // A counter that steps back (another processor, another
-        // machine) says nothing.
-        guard !timeStands, cycles > nowCycles else { return }
-        let millis = (cycles &- nowCycles) / tuning.milliCycles
-        guard coreCount == 1 || office.advance(toMillis: now.rawValue + Int64(millis)) else {
-            // Only the next turn opens the wave that holds the time back.
-            if millis >= TurnSlice.lagMillisMax { slice.isLagging = true }
-            return
-        }
-        now = UnixMillis(rawValue: now.rawValue + Int64(millis))
-        nowCycles &+= millis * tuning.milliCycles
     }
 }

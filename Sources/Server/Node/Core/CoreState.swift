@@ -56,12 +56,8 @@ struct CoreState: ~Copyable {
     var placement: CorePlacement
     var arrival: MigratingConnection?
 
-    /// Set once per turn, right after the wait, and followed where something took milliseconds (`followTime`).
-    var now = UnixMillis(rawValue: 0)
-    /// The processor's counter at that time.
-    var nowCycles: UInt64 = 0
-    /// What is executed belongs together: `now` stays as it is.
-    var timeStands = false
+    /// Read right after each turn's wait, and again whenever a millisecond has passed (`followTime`).
+    var clock = CoreClock()
     var instant = Instant(nanoseconds: 0)
 
     /// The core's copy of the settings that the loop reads; replaced by CONFIG SET.
@@ -103,7 +99,7 @@ struct CoreState: ~Copyable {
     var listenerNumbers: [Int] = []
     /// How to wake each core.
     var peers: [WakeHandle] = []
-    var ordering = OrderingState()
+    var ordering: OrderingState
     var exclusive = ExclusiveState()
     var lending = LendingState()
     var control = ControlState()
@@ -174,6 +170,7 @@ struct CoreState: ~Copyable {
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitors = MonitorState(core: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
+        ordering = OrderingState(inbox: node.mail.inboxes[id.index])
         links = Links(resolver: node.resolver) { node.tls.source(for: .links) }
         links.setSource(host: tuning.replication.sourceHost)
         flushList.reserveCapacity(1024)

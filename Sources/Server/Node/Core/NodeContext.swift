@@ -32,6 +32,7 @@ final class NodeContext: Sendable {
     let renames: CommandRenames
     let multiWrites: MultiWrites
     let memory: NodeMemory
+    let wallClock = WallClockSetting()
     let dictionaries = NodeDictionaries()
     let placement: NodePlacement
     let clientMemory = ClientMemory()

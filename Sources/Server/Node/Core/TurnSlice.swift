@@ -12,10 +12,6 @@ struct TurnSlice {
     private var end = UInt64.max
     /// Nothing has been done in it yet: however late it is, the first thing is.
     private var isFresh = true
-    /// How far a wave may hold the core's time back before the core's own clients wait for it.
-    static let lagMillisMax: UInt64 = 5
-    /// The time is held back further than that.
-    var isLagging = false
     /// Something has been put off: the next turn must not sleep.
     var hasLeftWork = false
 
@@ -26,16 +22,19 @@ struct TurnSlice {
 
     init(length: UInt64) { self.length = length }
 
-    /// The next kind of thing has its turn.
-    mutating func begin() {
+    /// The next kind of thing has its turn. Returns the processor's counter; 0 if a slice has no end.
+    @discardableResult
+    mutating func begin() -> UInt64 {
         isFresh = true
-        end = length == .max ? .max : Cycles.now() &+ length
+        let cycles = length == .max ? 0 : Cycles.now()
+        end = cycles &+ length
+        return cycles
     }
 
     /// Whether it has had it. If not, some more of it is done.
     mutating func takeMore(at cycles: UInt64) -> Bool {
         defer { isFresh = false }
-        return isFresh || cycles <= end && !isLagging
+        return isFresh || cycles <= end
     }
 
     /// Whether it has had it by now.

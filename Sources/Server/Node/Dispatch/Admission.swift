@@ -19,11 +19,12 @@ extension CoreState {
         // Nothing is evicted during CLIENT PAUSE.
         guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
         for group in demand.groups {
-            let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy)
+            let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy, mayWait: demand.mayWait)
             if room == .none, demand.isImport, memory.groups.isNearItsMax(group, on: shard) { continue }
             guard room == .made else { return room == .later ? .later : .groupIsFull(group) }
         }
-        var room = makeRoom(for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit)
+        var room = makeRoom(
+            for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, mayWait: demand.mayWait)
         if room == .none, demand.bytesToFit == 0, let group = demand.soleGroup {
             room = memory.evictOwnKeys(of: group, for: bytes, on: &shard, at: moment)
         }
@@ -85,10 +86,11 @@ extension Connection.Flags {
 
 // Which memory limits are in a request's way. `makeRoom` deals with them.
 extension CoreState {
-    /// The shards use more than `maxmemory`, or a key group more than its `max`. The other cores' share is as of the start of the turn.
+    /// The shards use more than `maxmemory`, or a key group more than its `max`; or this shard has grown so much that `makeRoom` has to
+    /// look at the other cores again.
     @inline(__always)
     var isOverMemory: Bool {
-        shard.isGroupStrained || tuning.maxMemory > 0 && pressure.isOver
+        shard.isGroupStrained || tuning.maxMemory > 0 && (pressure.isOver || memory.hasGrown(shard))
     }
 
     /// A limit is passed, or would be with the value that a request brings.

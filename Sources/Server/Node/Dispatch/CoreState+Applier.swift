@@ -220,7 +220,7 @@ extension CoreState {
     mutating func applyShares(of part: Part) {
         guard let batch = part.commands else { preconditionFailure("a part of a round has a batch") }
         if snapshots.isWalking { weighHeld() }
-        executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) }
+        executeAsOne(at: clock.time) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) }
         part.error = ReplyScan.firstError(in: batch.body.replies.buffer.bytes)
     }
 

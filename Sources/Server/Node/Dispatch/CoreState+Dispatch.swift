@@ -33,6 +33,7 @@ extension CoreState {
         if profile.flags.contains(.write), !connections[index].order.isEmpty { requestFence() }
         let call = Call(
             command, arguments, hash: request.hash, database: connections[index].database, now: now,
+            lateMillis: clock.time.lateMillis,
             flags: tuning.callFlags, stringLengthMax: tuning.parserLimits.maxBulkLength,
             databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory)
         return routeByKey(index, call, profile, knownOwner: servingCore)
@@ -75,6 +76,7 @@ extension CoreState {
         }
         let call = Call(
             command, arguments, hash: request.hash, database: connections[index].database, now: now,
+            lateMillis: clock.time.lateMillis,
             flags: connections[index].flags.isDisjoint(with: [.noTouch, .executing, .primaryLink])
                 ? tuning.callFlags : callFlags(index),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
@@ -194,7 +196,7 @@ extension CoreState {
     mutating func hop(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
         if lending.isHolding, executeOnLoan(index, call, of: owner) { return .goOn }
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
-        if !caching.copies.table.isEmpty, owner != id, let done = consultCopies(index, call, owner: owner) {
+        if !caching.copies.table.isEmpty, let done = consultCopies(index, call, owner: owner) {
             notePlace(index, id, isWrite: false)
             return done
         }

@@ -71,6 +71,8 @@ extension CoreState {
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
         let isBehindSteps = verdict == .behindSteps
         if case .whole(let core) = division, !profile.isForEveryShard {
+            // A locking wave holds all its keys at once, so none of them could be evicted for the next.
+            if effects.isOn, mayOutgrowLimit(index, call) { return stopUntilAnswered(index) }
             joinWave(index, call, profile, owner: CoreID(core), isBehindSteps: isBehindSteps)
         } else if dividesInWave(index, call, profile, division) {
             joinWave(index, call, profile, owner: nil, isBehindSteps: isBehindSteps)

@@ -12,7 +12,9 @@ struct Demand {
     var bytesOverLimit: Int?
     /// The size of a large value under `noeviction`, which is let in only if it fits.
     var bytesToFit = 0
-    /// They come from another node or a backup.
+    /// False if it holds its keys, or is next in their queues. `later` then means that this core cannot pay for its earlier writes.
+    var mayWait = true
+    /// The bytes come from another node or a backup.
     var isCopy = false
     /// They come with a slot. Its former owner may have been a little above its limit.
     var isImport = false

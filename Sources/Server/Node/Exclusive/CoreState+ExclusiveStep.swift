@@ -20,22 +20,24 @@ extension CoreState {
         return holder
     }
 
-    /// Brings the step to the present. If a wave may wait behind it, the step keeps its time, and runs only what had come by then.
+    /// Brings the step to the present. If anything may wait behind it, the step keeps its time, and runs only what had come before it
+    /// began: a later request may depend on what waits.
     private func hasTime(for index: ConnectionIndex, in holder: Hold) -> Bool {
-        guard now > holder.time, let step = holder.step else { return true }
+        guard let step = holder.step else { return true }
         if mayCatchUp(step) {
-            holder.time = now
+            holder.time.now = now
             return true
         }
-        return exclusive.served.map { $0.client == connections[index].socket && $0.since <= holder.time }
-            ?? false
+        return exclusive.served.map {
+            $0.client == connections[index].socket && $0.since <= exclusive.beganAt
+        } ?? false
     }
 
     /// The request at hand is dispatched again inside a step.
     mutating func awaitExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: coreCount)
         block(index, for: .exclusiveStep)
-        exclusive.enqueue(connections[index].socket, since: now)
+        exclusive.enqueue(connections[index].socket, since: instant)
         if exclusive.stage == .idle { beginExclusiveStep() }
         return .stopBefore
     }
@@ -56,7 +58,7 @@ extension CoreState {
         guard lending.borrower == .idle, lending.loans.declined.isEmpty else { return nil }
         askForShards(held)
         block(index, for: .shards)
-        exclusive.enqueueFirst(connections[index].socket, since: scripting.stepHolder?.time ?? now)
+        exclusive.enqueueFirst(connections[index].socket, since: exclusive.beganAt)
         return .stopBefore
     }
 
@@ -109,17 +111,17 @@ extension CoreState {
         if shards.count(coreCount: coreCount) == 1, ordering.locks.isIdle {
             guard !hasChanged(watched) else { return nil }
             let hold = Hold(transaction.shards, for: transaction)
-            lockOwnShard(for: hold, of: connections[index].socket, at: now)
+            lockOwnShard(for: hold, of: connections[index].socket, at: clock.time)
             connections[index].hold = hold
         } else {
             let entry = enterExclusiveStep(index, needing: shards)
             guard entry == .goOn, let held = scripting.stepHolder else { return entry }
-            if !watched.isEmpty, hasChangedOnLoans(watched) || watched.hasExpired(at: held.time) {
+            if !watched.isEmpty, hasChangedOnLoans(watched) || watched.hasExpired(at: held.time.now) {
                 leaveExclusiveStep()
                 return nil
             }
             let hold = Hold(held.shards, for: transaction)
-            (hold.step, hold.time, connections[index].hold) = (held.step, held.time, hold)
+            (hold.step, hold.time, connections[index].hold) = (held.step, clock.time(at: held.time.now), hold)
         }
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
         let start = beginReply(index)
@@ -132,7 +134,7 @@ extension CoreState {
 
     private mutating func beginExclusiveStep() {
         let step = holdShards(for: nil, on: id, shards: exclusive.wanted ?? .all)
-        (exclusive.stage, scripting.stepHolder) = (.locking, step.work.hold)
+        (exclusive.stage, exclusive.beganAt, scripting.stepHolder) = (.locking, instant, step.work.hold)
         launch(step)
     }
 
@@ -167,8 +169,7 @@ extension Core where Ring: ~Copyable {
         if state.lending.borrower == .answered, state.scripting.suspended == nil { state.takeShards() }
         while state.exclusive.isOpen, !state.isStepInUse, let next = state.exclusive.dequeue() {
             if state.isCurrent(next.client) {
-                state.exclusive.servedInputAt = UnixMillis(
-                    rawValue: state.connections[next.client.index].lastActiveAt)
+                state.exclusive.servedInputAt = state.connections[next.client.index].lastInputAt
             }
             state.unblock(next.client)
             (state.exclusive.isServing, state.exclusive.served) = (true, next)

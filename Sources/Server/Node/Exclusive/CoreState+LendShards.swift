@@ -99,6 +99,11 @@ extension CoreState {
         if shard.observation.isActive { loan.shard.observation.author = nil }
         // A client that is blocked on a key gets it before the next script can.
         if loan.shard.awaited.hasWritten { exclusive.end() }
+        // Only the owner can count and evict.
+        if loan.shard.isGroupStrained || tuning.maxMemory > 0 && loan.grownBytes > memory.unpublishedBytesMax
+        {
+            exclusive.end()
+        }
         guard loan.shard.eventClasses.rawValue != 0 else { return }
         // The fence puts them ahead of the owner's next events.
         if loan.moveEvents(to: &shard) { office.needsFence = true }

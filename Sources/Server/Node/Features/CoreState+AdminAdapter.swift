@@ -162,7 +162,9 @@ extension CoreState {
             }
             return changeAllCores(index) { state in
                 state.background.clock.nextLook = .past
-                state.now = max(state.now, UnixMillis(rawValue: SystemClock.wallNanos / 1_000_000))
+                state.readClock(at: SystemClock.monotonic, cycles: Cycles.now()) {
+                    (SystemClock.wallNanos, SystemClock.monotonic)
+                }
             }
         case .setActiveExpire(let isOn): return changeAllCores(index) { $0.tuning.expiresActively = isOn }
         case .timeTurns(let isOn): return changeAllCores(index) { $0.statistics.turnTimes.set(isOn: isOn) }

@@ -238,7 +238,7 @@ extension CoreState {
             counts.inputBufferMax = max(counts.inputBufferMax, connections[index].inputCapacity)
             counts.outputBufferMax = max(counts.outputBufferMax, connections[index].outputCapacity)
             if connections[index].flags.contains(.monitor) { counts.monitors += 1 }
-            if connections[index].flags.contains(.replicaLink) { counts.replicas += 1 }
+            if connections[index].flags.isSuperset(of: [.replicaLink, .counted]) { counts.replicas += 1 }
             if connections[index].flags.contains(.subscribed) { counts.subscribers += 1 }
             counts.watching.clients += min(1, watched(index).count)
             counts.watching.keys += watched(index).count

@@ -211,6 +211,7 @@ extension CoreState {
             retry = retry ?? nextAttempt(of: batch.body)
             if caching.park(waiter, for: name, until: retry, at: instant, isStopping: isStopping) { continue }
             let keys = [Locks.Key(hash: batch.body.requests[0].hash.rawValue)]
+            batch.mark = ordering.holds.mark
             if ordering.locks.areLocked(keys) {
                 ordering.locks.wait(batch, for: keys)
             } else {
@@ -326,7 +327,8 @@ extension CoreState {
     mutating func consultCopies(_ index: ConnectionIndex, _ call: borrowing Call, owner: CoreID) -> Progress?
     {
         let isAlone = connections[index].order.isEmpty
-        guard call.command == .get || call.command == .leaseGet else {
+        // A request for this core's own shard is forwarded only to stay behind others in the wave.
+        guard owner != id, call.command == .get || call.command == .leaseGet else {
             revokeCopies(writtenBy: call.command, call.arguments)
             caching.copies.noteForwarded(by: index.offset, to: owner, isAlone: isAlone)
             return nil

@@ -77,14 +77,20 @@ extension CoreState {
     ///   - bytesToFit: the write runs only if so many more bytes are below `maxmemory`. Nothing is evicted for them.
     @inline(never)
     mutating func makeRoom(
-        for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false, bytesToFit: Int = 0
+        for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false, bytesToFit: Int = 0,
+        mayWait: Bool = true
     ) -> Room {
+        memory.followGrowth(of: shard)
         // What other cores have freed within this turn decides over a refusal.
         if scope == .all, coreCount > 1, tuning.eviction.policy == .noEviction { memory.readTotals() }
         guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
+        // The keys that go are no keys of the step that runs, so their DELs must not wait in its block.
+        let isCollecting = journaling.isCollecting
+        if isCollecting { swapCollector() }
+        defer { if isCollecting { swapCollector() } }
         let hasMoreExpired = reclaimExpired()
         guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
-        if hasMoreExpired { return .later }
+        if hasMoreExpired, mayWait { return .later }
         if bytesToFit > 0, compression.requestRoom(bytesToFit, at: instant) {
             tellAllCores { state in
                 state.compression.expectWrite(of: bytesToFit, at: state.instant)
@@ -94,7 +100,7 @@ extension CoreState {
         if isCopy || !memory.hasKeysToEvict(in: scope, with: shard),
             compression.isFreeingMemory(of: shard, in: scope)
         {
-            return .later
+            return mayWait ? .later : .made
         }
         if bytesToFit > 0, !pressure.isOver { return .none }
         if scope == .all {
@@ -103,7 +109,8 @@ extension CoreState {
             if memory.groups.isInUse { memory.rotate(on: &shard, at: instant) }
         }
         defer { performMemoryActions() }
-        return memory.makeRoom(bytes, in: scope, on: &shard, locks: ordering.locks, at: moment)
+        return memory.makeRoom(
+            bytes, in: scope, mayWait: mayWait, on: &shard, locks: ordering.locks, at: moment)
     }
 
     private mutating func isOverLimit(of scope: KeyScope, with bytes: Int) -> Bool {

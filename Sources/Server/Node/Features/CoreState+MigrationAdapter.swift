@@ -105,7 +105,7 @@ extension CoreState {
             if !isLocked { publishEffects() }
             migration.read(piece, isLocked: isLocked, on: &shard, journal: node.journal, at: now)
         case .beginJournaling(let job):
-            beginStepOnAllShards {
+            beginStepOnAllShards(mayStartJournal: true) {
                 $0.setJournals(true, for: .migration)
             } finish: {
                 $0.migration.beginScan(job: job, journal: $0.node.journal)

@@ -182,7 +182,7 @@ extension CoreState {
         case .noteLatency(let cycles, let event): noteLatency(cycles, of: event)
         case .fixSnapshotPoint(let job):
             reserveDiskSpace()
-            beginStepOnAllShards {
+            beginStepOnAllShards(mayStartJournal: true) {
                 $0.deliverToSnapshots(.beginShare(job))
             } whileHeld: {
                 $0.snapshotPointReached(job)

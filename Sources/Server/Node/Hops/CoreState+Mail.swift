@@ -20,6 +20,7 @@ extension CoreState {
     /// Puts the turn's messages into the inboxes; `outbox.posted` then lists their recipients.
     mutating func publishMail() {
         ordering.waves.close(isLocking: false)
+        office.noteGate(hasWaiting: ordering.locks.hasWaitingAtGate)
         statistics.counters.messagesSent &+= UInt64(outbox.publish(through: &office))
     }
 
@@ -27,7 +28,8 @@ extension CoreState {
 
     /// Handles the mail that must come before the requests received in this turn (`PostOffice`, rule 4).
     mutating func drainOlderMail() {
-        guard office.collect() else { return }
+        guard office.takeInMail() else { return }
+        office.orderMail()
         while office.hasDue, let message = office.takeDue() {
             open(message)
             followTime(to: Cycles.now())
@@ -39,13 +41,19 @@ extension CoreState {
     /// message or two: then whoever comes behind is the first next time.
     mutating func drainMail() {
         if coreCount > 1 {
-            slice.begin()
-            if office.collect() { drainCollectedMail() }
+            let hasMail = office.takeInMail()
+            let cycles = slice.begin()
+            if hasMail {
+                followTime(to: cycles)
+                office.orderMail()
+                drainCollectedMail()
+            }
+            advanceTime()
         }
         deliverToSelf()
     }
 
-    /// Serves the senders that `PostOffice.collect` has found, within the current slice.
+    /// Serves the senders that `PostOffice.takeInMail` has found, within the current slice.
     private mutating func drainCollectedMail() {
         var served = 0
         while served < office.senderCount {
@@ -88,11 +96,11 @@ extension CoreState {
     private mutating func open(_ message: Message) {
         // Whoever writes knows that the node is prepared.
         if awaitsStart { beginStartIfPrepared() }
-        guard let millis = office.dueWaveMillis else { return receive(message) }
-        // `followTime` leaves it at that while the wave is due.
-        let realTime = exchange(&now, with: UnixMillis(rawValue: millis))
+        let wave = office.dueWaveMillis
+        if let wave { clock.enterWave(at: UnixMillis(rawValue: wave)) } else { advanceTime() }
         receive(message)
-        now = max(realTime, now)
+        if wave != nil { clock.leaveWave() }
+        office.noteGate(hasWaiting: ordering.locks.hasWaitingAtGate)
     }
 
     private mutating func receive(_ message: Message) {
@@ -112,9 +120,9 @@ extension CoreState {
     mutating func deliver(_ batch: HopBatch) {
         precondition(batch.origin == id, "a batch comes home")
         // A step to the next shard is asked for at the same time.
-        let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
+        let stopped = batch.timeOfHolders.map { clock.stop(at: $0) }
         deliverAll(batch.body)
-        if let realTime { letTimePass(from: realTime) }
+        if let stopped { clock.resume(stopped) }
         if batch.body.isAdopting { recycle(carried: exchange(&batch.body.bytes, with: ByteBuffer())) }
         outbox.recycle(batch)
     }
@@ -135,20 +143,17 @@ extension CoreState {
                 else { continue }
                 answer(request: request, of: body.wave)
             case .connection(let socket, let ticket):
-                if body.loans.byteCount > 0, let lent = body.loans[index] {
-                    let isPlainGet =
-                        body.requests[index].command != .mget && body.requests[index].command != .mcread
-                    fulfil(
-                        socket, ticket: ticket, with: body.reply(index), lent: lent, isPlainGet: isPlainGet)
-                    continue
-                }
                 if feedsAOF,
                     body.requests[index].writes
                         || commands.profile(of: body.requests[index].command).flags.contains(.write)
                 {
                     noteWrite(of: socket)
                 }
-                if !body.requests[index].flags.contains(.mayBlock) {
+                if body.loans.byteCount > 0, let lent = body.loans[index] {
+                    let isPlainGet = ![.mget, .mcread, .exec].contains(body.requests[index].command)
+                    fulfil(
+                        socket, ticket: ticket, with: body.reply(index), lent: lent, isPlainGet: isPlainGet)
+                } else if !body.requests[index].flags.contains(.mayBlock) {
                     fulfil(socket, ticket: ticket, with: body.reply(index))
                 } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {
                     let wait = body.waits.first { $0.request == index }?.wait

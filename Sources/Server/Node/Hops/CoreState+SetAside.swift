@@ -33,7 +33,7 @@ extension CoreState {
         let single = outbox.smallBatch(for: origin)
         if body.requests[index].asker.isShare {
             single.waveTime = now
-            beginWait()
+            single.timeHold = ordering.holds.begin(at: now, isFenced: true)
         }
         single.body.take(index, from: &body)
         setAside(single, keys)
@@ -65,7 +65,7 @@ extension CoreState {
     }
 
     mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?) {
-        single.queuedAt = now
+        single.mark = ordering.holds.mark
         // Waiting for the whole shard, it cannot be overtaken by a later request for another key.
         ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
         statistics.counters.requestsDelayedByCalls += 1
@@ -90,15 +90,17 @@ extension CoreState {
         // It has been refused meanwhile.
         guard !batch.body.isEmpty else { return }
         followTime(to: Cycles.now())
-        // It must not expire a key that is alive for a wave behind it on the other shards.
-        let time = batch.waveTime ?? ordering.timeOfWave(behind: batch.queuedAt)
-        let realTime = time.map { stopTime(at: $0) }
+        let stopped = (batch.waveTime ?? ordering.holds.timeOfWave(since: batch.mark)).map {
+            clock.stop(at: $0)
+        }
         batch.body.loans.areAllowed = true
         serveAll(&batch.body, of: batch.origin, mayWait: false)
-        if let realTime { letTimePass(from: realTime) }
-        if let time = batch.waveTime.take() { endWait(since: time) }
-        // Nobody is served while time stands.
-        if realTime != nil { serveWaiters() }
+        ordering.holds.end(batch.timeHold.take())
+        if let stopped {
+            clock.resume(stopped)
+            // Nobody is served while the clock is stopped.
+            serveWaiters()
+        }
         outbox.post(.replies(batch), to: batch.origin)
     }
 
@@ -138,9 +140,15 @@ extension CoreState {
         if request.asker.isWholeCall { noteRefusal(of: request.command, reply: reply.buffer.bytes) }
     }
 
-    // MARK: Memory
+}
 
-    /// Whether the core that runs a client's writes has to judge them again. Many may be on their way, and grow far beyond their size.
+// A write that runs later than it was admitted, or on another core, is judged again right before it runs: many may be on their way, and
+// each may grow far beyond its size.
+//
+// If other cores have to evict first, a step holds what the write needs (`OrderingState.roomWaits`). So the write keeps its place in the
+// lock table, like any other that waits. One that has its keys already cannot wait, and has its own core evict.
+extension CoreState {
+    /// Whether the core that runs a client's writes has to judge them again.
     @inline(__always)
     func judgesMemory(of index: ConnectionIndex) -> Bool {
         (tuning.maxMemory > 0 || memory.groups.areEnforced)
@@ -153,6 +161,19 @@ extension CoreState {
             && !isCopy(index, call.command)
     }
 
+    /// Whether a command may store far more than it sends, under a limit. It then does not travel where nothing can be evicted for it.
+    @inline(__always)
+    func mayOutgrowLimit(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
+        needsMemory(index, call) && call.command.mayOutgrowRequest
+    }
+
+    private func demand(bytes: Int, keys: Int, mayWait: Bool) -> Demand {
+        var demand = Demand(
+            flags: .unrefused, bytesOverLimit: WriteCost.bytesBrought(byteCount: bytes, keys: keys))
+        demand.mayWait = mayWait
+        return demand
+    }
+
     /// A limit is passed when a write of a batch is about to run. False if the write is refused, or set aside until other cores have
     /// evicted. A share of a divided transaction cannot be refused, since the other shards run theirs.
     @inline(never)
@@ -160,36 +181,41 @@ extension CoreState {
         -> Bool
     {
         let (request, group) = (body.requests[index], body.group(at: index))
-        var (demand, keys) = (Demand(flags: .unrefused), [Locks.Key]())
-        let bytes = group.reduce(0) { $0 + Int(body.requests[$1].length) }
-        demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: bytes, keys: group.count)
+        var keys: [Locks.Key] = []
+        let mayWait =
+            mayWait && listLockKeys(of: group, in: body, WatchList(), to: &keys) && !keys.isEmpty
+            && !ordering.locks.areLocked(keys)
+        var demand = demand(
+            bytes: group.reduce(0) { $0 + Int(body.requests[$1].length) }, keys: group.count, mayWait: mayWait
+        )
+        for member in body.requests[group] where commands.profile(of: member.command).flags.contains(.denyOOM)
+        {
+            let known = demand.groups
+            demand.groups += groupsWritten(by: member.command, body.arguments(of: member)).filter {
+                !known.contains($0)
+            }
+        }
         if request.attachment == nil {
-            demand.groups = groupsWritten(by: request.command, body.arguments(of: request))
             demand.soleGroup = soleGroupWritten(by: request.command, body.arguments(of: request))
         }
         var error = "\(Refusal.outOfMemory)"
         switch admit(demand) {
         case .admitted, .refused, .paused: return true
-        case .later:
-            guard mayWait, listLockKeys(of: group, in: body, WatchList(), to: &keys), !keys.isEmpty,
-                !ordering.locks.areLocked(keys)
-            else { return true }
+        case .later where mayWait:
             let hold = Hold(ShardSet(id))
-            lockOwnShard(for: hold, of: .none, at: now, only: keys)
+            hold.groups = (demand.groups, shard.keyGroupGeneration)
+            lockOwnShard(for: hold, of: .none, at: clock.time, only: keys)
+            ordering.locks.setUnused(true, hold.step?.parts[0].place)
             ordering.roomWaits.append(hold)
             setAside(at: index, &body, of: origin, keys)
             return false
+        // What it stores has taken memory as a request already.
+        case .later:
+            guard body.requests[group].contains(where: \.command.mayOutgrowRequest) else { return true }
         case .groupIsFull(let group): error = memory.groups.refusalOfFull(group)
         case .lacksMemory: break
         }
         if request.asker.isShare { return true }
-        if let place = request.attachment, case .script(var script) = body.attachments[Int(place)],
-            !script.script.flags.declaresWrites
-        {
-            script.lacksMemory = true
-            body.attachments[Int(place)] = .script(script)
-            return true
-        }
         if Self.removesItemOnFailure(request.command, body.arguments(of: request)) {
             body.requests[index].command = .mcalter
             return true
@@ -198,11 +224,66 @@ extension CoreState {
         return false
     }
 
+    /// Before a step stores its result on this shard. False if there is no room for it.
+    mutating func makeRoom(forResultOf call: borrowing Call) -> Bool {
+        guard isOverMemory else { return true }
+        var demand = demand(bytes: call.arguments.byteCount, keys: 1, mayWait: false)
+        demand.groups = groupsWritten(by: call.command, call.arguments)
+        demand.soleGroup = soleGroupWritten(by: call.command, call.arguments)
+        return switch admit(demand) {
+        case .admitted, .refused, .paused: true
+        case .later, .groupIsFull, .lacksMemory: false
+        }
+    }
+
+    /// Before a script runs. False if it has to wait until other cores have evicted.
+    mutating func makeRoom(for script: inout ScriptRequest, _ arguments: Arguments, mayWait: Bool) -> Bool {
+        guard script.needsMemory, isOverMemory else { return true }
+        var demand = demand(bytes: arguments.byteCount, keys: script.keyCount, mayWait: mayWait)
+        demand.groups = memory.groups.limitedGroups(
+            of: script.command.keyIndices(in: arguments), in: arguments, on: shard)
+        switch admit(demand) {
+        case .later: return !mayWait
+        case .lacksMemory: script.lacksMemory = true
+        // Its first write to a full group is refused, if it gets there.
+        case .admitted, .refused, .paused, .groupIsFull: break
+        }
+        return true
+    }
+
+    /// Runs the script for which a hold has got its shards, unless that has to wait for room. Returns whether it has begun.
+    mutating func beginScript(under hold: Hold, mayWait: Bool) -> Bool {
+        guard var request = hold.script?.request, let copy = hold.script?.arguments else {
+            preconditionFailure("the hold is for a script")
+        }
+        let place = hold.step?.part(of: id).place
+        ordering.locks.setUnused(true, place)
+        guard makeRoom(for: &request, copy.arguments, mayWait: mayWait) else { return false }
+        ordering.locks.setUnused(false, place)
+        hold.script = nil
+        followTime(to: Cycles.now())
+        runScript(request, copy.arguments, under: hold, replying: .later)
+        return true
+    }
+
     /// In each turn while writes wait for other cores to evict: lets them go on in their order.
     @inline(never)
     mutating func serveRoomWaits() {
+        // A step that waits here holds its keys on other cores, which may be all that they could evict.
+        let mayWait = !ordering.locks.visitors.contains {
+            if case .call(let step) = $0 { step.parts.count > 1 && step.part(of: id).state == .waiting } else { false }
+        }
         while let hold = ordering.roomWaits.first {
-            if case .later = admit(Demand(flags: .unrefused, bytesOverLimit: 0)) { return }
+            if hold.script != nil {
+                // It has the whole shard, so no other waits.
+                if beginScript(under: hold, mayWait: mayWait) { ordering.roomWaits.removeFirst() }
+                return
+            }
+            var demand = Demand(flags: .unrefused, bytesOverLimit: 0)
+            if memory.groups.areEnforced, hold.groups.generation == shard.keyGroupGeneration {
+                demand.groups = hold.groups.numbers
+            }
+            if mayWait, case .later = admit(demand) { return }
             ordering.roomWaits.removeFirst()
             letGo(of: hold, isOnlyHere: true)
         }

@@ -5,7 +5,8 @@ import Wire
 // A write that holds locks reaches the journal as one block. Each key's commands stay in order because:
 //
 // 1. A participant publishes its earlier writes before its first answer leaves, so they precede the block.
-// 2. Whatever happens to a key while the step holds it, expiry included, goes into the block. Eviction skips such keys.
+// 2. Whatever happens to a key while the step holds it, expiry included, goes into the block. Eviction skips such keys, and what it removes
+//    for the step goes into the core's batch (`makeRoom`).
 // 3. The origin appends the block before it releases any lock, so later writes follow it.
 extension CoreState {
     // MARK: Participants
@@ -18,18 +19,20 @@ extension CoreState {
 
     /// Until `endCollecting`, effects are collected apart from the core's batch, if the part has joined a block.
     mutating func beginCollecting(for part: Part) {
-        guard effects.isOn, !part.audience.isEmpty else { return }
+        if effects.isOn, !part.audience.isEmpty { swapCollector() }
+    }
+
+    /// Changes between the core's batch and the commands for a block. What the shard has removed so far stays with the former one.
+    mutating func swapCollector() {
         effects.noteRemovals(of: &shard, at: now)
         swap(&effects, &journaling.spare)
-        journaling.isCollecting = true
+        journaling.isCollecting.toggle()
     }
 
     /// Moves what was collected into the step's block.
     mutating func endCollecting(for step: Step) {
         guard journaling.isCollecting else { return }
-        effects.noteRemovals(of: &shard, at: now)
-        swap(&effects, &journaling.spare)
-        journaling.isCollecting = false
+        swapCollector()
         moveSpare(to: step)
     }
 

@@ -9,6 +9,10 @@ struct JournalingState: ~Copyable {
     /// Changes places with `effects` while commands are collected for a block; empty otherwise.
     var spare = EffectLog.blockPart()
     var isCollecting = false
+    /// Steps that may add a consumer, and that have been announced to this core but have not run here.
+    var startsExpected = 0
+    /// The steps on all shards that this core launches once all cores have answered.
+    var tasksAnnounced = 0
     /// This turn has made work for the AOF's writer, although the core may not feed the AOF.
     var mustWakeAOF = false
 }

@@ -8,7 +8,7 @@ extension CoreState {
     /// Counts the connections' memory. Looks at every connection: once a second, and when some have gone.
     mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
-        if scripting.suspended == nil, !timeStands {
+        if scripting.suspended == nil, !clock.isStopped {
             scripting.code.limitCompiledScripts(memoryOfCore: replication.configuredMaxMemory / coreCount)
             memory.scriptBytes = scripting.code.byteCount(withSources: id == .first)
         }

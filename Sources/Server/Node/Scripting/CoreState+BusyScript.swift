@@ -13,7 +13,7 @@ extension CoreState {
             run.isLong = true
             let command = (0..<copy.ranges.count).map { copy.arguments[$0].copied() }
             var entry = LongScripts.Entry(
-                run.request.script, command: command, startedMillis: run.time.rawValue,
+                run.request.script, command: command, startedMillis: run.time.now.rawValue,
                 hasWritten: run.hasWritten)
             entry.caller = (run.request.origin, run.request.caller)
             node.scripting.running.add(entry, on: id.index)
@@ -113,7 +113,7 @@ extension CoreState {
 
     private mutating func refuse(_ waiting: HopBatch, with error: String) {
         guard !waiting.body.isEmpty, !waiting.body.requests.contains(where: \.isRefusalExempt) else { return }
-        if let time = waiting.waveTime.take() { ordering.endWait(ofWaveAt: time) }
+        ordering.holds.end(waiting.timeHold.take())
         let batch = HopBatch(origin: waiting.origin)
         swap(&batch.body, &waiting.body)
         refuseAll(&batch.body, with: error)

@@ -71,6 +71,8 @@ extension CoreState {
                 request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
             }
             request.ticket = awaitPlace(index, for: call)
+            request.needsMemory =
+                judgesMemory(of: index) && !request.isReadOnly && !request.script.flags.contains(.allowOOM)
             send(request, call, to: core, of: index)
         }
         guard goesAlone else { return .goOn }
@@ -88,10 +90,8 @@ extension CoreState {
         } else {
             if core != id { statistics.counters.hops &+= 1 }
             let lane = lane(to: core, of: index)
-            let needsMemory =
-                judgesMemory(of: index) && !request.isReadOnly && !request.script.flags.contains(.allowOOM)
             // The recipient works off fenced mail in one go anyway.
-            outbox.request(call, request, in: lane, sharesBatch: office.needsFence, needsMemory: needsMemory)
+            outbox.request(call, request, in: lane, sharesBatch: office.needsFence)
         }
     }
 

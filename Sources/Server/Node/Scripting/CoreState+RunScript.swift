@@ -45,7 +45,8 @@ extension CoreState {
     mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments, replying: ScriptReplying)
         -> Bool
     {
-        guard mayRunWithoutLock(request, arguments) else {
+        var request = request
+        guard mayRunWithoutLock(request, arguments), makeRoom(for: &request, arguments, mayWait: true) else {
             launch(
                 holdShards(for: (request, RequestCopy(arguments)), on: id, shards: ShardSet(id)),
                 isDirect: true)
@@ -88,7 +89,7 @@ extension CoreState {
 
     /// Takes this core's shard, or some keys of it, at once. Nobody holds them.
     mutating func lockOwnShard(
-        for hold: Hold, of client: SocketID, at time: UnixMillis, only keys: [Locks.Key]? = nil
+        for hold: Hold, of client: SocketID, at time: RequestTime, only keys: [Locks.Key]? = nil
     ) {
         let part = Part(core: id, keyIndices: keys == nil ? nil : [])
         let step = Step(
@@ -97,7 +98,8 @@ extension CoreState {
         precondition(holds, "a script without a lock runs only while nobody holds what it needs")
         (part.place, part.state, hold.step, hold.time) = (place, .holding, step, time)
         _ = step.handle(.answered(.done), on: id)
-        ordering.stopExpiry(for: part, at: time)
+        part.looked = time.now
+        part.timeHold = ordering.holds.begin(at: time.now, isFenced: false)
         node.multiWrites.begin(on: id)
         joinBlock(of: step, part)
         step.audience = part.audience
@@ -115,8 +117,10 @@ extension CoreState {
         precondition(scripting.suspended == nil, "a core runs one script at a time")
         let interpreter = scripting.code.idleInterpreter(
             for: request.script, limit: tuning.scripts.memoryLimit)
+        // A script in a transaction has the transaction's time.
+        let time = holder.map { $0.transaction != nil ? $0.time : clock.time(at: $0.time.now) } ?? clock.time
         var run = RunningScript(
-            request: consume request, interpreter: interpreter, time: holder?.time ?? now,
+            request: consume request, interpreter: interpreter, time: time,
             beganCycles: Cycles.now(),
             holder: holder)
         if holder == nil, !ordering.locks.isIdle {
@@ -138,11 +142,7 @@ extension CoreState {
                 run.isInMovingSlot = true
             }
         }
-        if holder == nil, effects.isOn {
-            effects.noteRemovals(of: &shard, at: now)
-            swap(&effects, &journaling.spare)
-            journaling.isCollecting = true
-        }
+        if holder == nil, effects.isOn { swapCollector() }
         do throws(ScriptError) {
             if let check = run.request.checksKeys {
                 let call = Call(
@@ -152,6 +152,10 @@ extension CoreState {
                     run.request.marksError = false
                     throw ScriptError(error)
                 }
+            }
+            if run.request.lacksMemory, run.request.script.flags.declaresWrites {
+                run.request.marksError = false
+                throw ScriptError("\(Refusal.outOfMemory)")
             }
             // A forced failover does not wait for scripts that are on their way.
             if let route = run.request.ownedRoute, !cluster.routes.table.served.contains(route.slot),
@@ -204,9 +208,8 @@ extension CoreState {
 
     /// Answers the script's events until it ends, with its reply in `scripting.reply`, or has to stop.
     private mutating func runSlice(of run: inout RunningScript, from start: UInt64) -> Bool {
-        let outside = (now, timeStands)
-        (now, timeStands) = (run.time, true)
-        defer { (now, timeStands) = outside }
+        let stopped = clock.stop(at: run.time)
+        defer { clock.resume(stopped) }
         let (length, isEndless) = tuning.milliCycles.multipliedReportingOverflow(by: Self.sliceMillis)
         statistics.cyclesMark = start
         while true {
@@ -288,9 +291,7 @@ extension CoreState {
         } else if let holder = run.holder {
             letGo(of: holder)
         } else if journaling.isCollecting {
-            effects.noteRemovals(of: &shard, at: now)
-            swap(&effects, &journaling.spare)
-            journaling.isCollecting = false
+            swapCollector()
             effects.append(block: journaling.spare, at: now)
             journaling.spare.removeAll()
         }

@@ -107,7 +107,8 @@ extension CoreState {
         let call = Call(
             command, words,
             hash: firstKey > 0 && firstKey < words.count ? shard.hash(words[firstKey]) : .none,
-            database: connections[client].database, now: now, flags: run.request.flags.union(.holdsKeys),
+            database: connections[client].database, now: now, lateMillis: clock.time.lateMillis,
+            flags: run.request.flags.union(.holdsKeys),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance, maxMemory: tuning.maxMemory)
         if lending.isAllowed, let holder = run.holder, mustAwaitShards(holder.shards, for: call, profile) {

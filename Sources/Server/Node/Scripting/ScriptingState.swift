@@ -57,7 +57,7 @@ struct RunningScript {
     var request: ScriptRequest
     let interpreter: Interpreter
     /// The time that all its commands see.
-    let time: UnixMillis
+    let time: RequestTime
     let beganCycles: UInt64
     /// Holds its shards; nil while nobody else has had a chance to run.
     var holder: Hold?

@@ -29,9 +29,6 @@ extension CoreState {
     @inline(never)
     mutating func noteSlow(_ cycles: UInt64, _ call: borrowing Call, for index: ConnectionIndex) {
         followTime(to: statistics.cyclesMark)
-        if slice.isLagging, !connections[index].flags.contains(anyOf: [.waiting, .executing, .primaryLink]) {
-            putOff(index)
-        }
         noteLatency(cycles, call.command)
         guard belongsInSlowLog(cycles, call.command) else { return }
         logSlow(cycles, call.command, call.arguments, of: connections[index].socket)

@@ -44,6 +44,7 @@ extension CoreState {
             work, of: RequestCopy(call.arguments), flags: call.flags, parts: parts,
             isWrite: profile.flags.contains(.write), origin: id, at: call.now,
             answering: (connections[index].socket, ticket, version))
+        (step.time, step.needsMemory) = (call.time, mayOutgrowLimit(index, call))
         if call.flags.contains(.holdsKeys) { step.parent = connections[index].hold?.step }
         if account != nil {
             for part in parts { part.charge(to: account) }
@@ -60,7 +61,9 @@ extension CoreState {
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
         _ verdict: Dependencies.Verdict
     ) -> Bool {
-        guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
+        guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys),
+            !mayOutgrowLimit(index, call)
+        else { return false }
         if verdict != .now { launchLockingWave() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
         while !ordering.relay.append(
@@ -102,10 +105,13 @@ extension CoreState {
     var allShards: [Part] { (0..<coreCount).map { Part(core: CoreID($0)) } }
 
     /// Runs a `StepTask` on all shards: no write lies between what two of them see.
-    /// - Parameter keepsShards: everybody else waits until the step that is returned is let go. Nil is returned where nobody waits.
+    /// - Parameters:
+    ///   - keepsShards: everybody else waits until the step that is returned is let go. Nil is returned where nobody waits.
+    ///   - mayStartJournal: the body may give the journal its first consumer. All cores hear of that before the step begins, since a
+    ///     write across cores that is ordered behind it has to leave its origin in a `LockingWave`.
     @discardableResult
     mutating func beginStepOnAllShards(
-        keepsShards: Bool = false, _ body: @escaping StepTask.Body,
+        keepsShards: Bool = false, mayStartJournal: Bool = false, _ body: @escaping StepTask.Body,
         whileHeld: @escaping StepTask.Body = { _ in },
         finish: @escaping StepTask.Body
     ) -> Step? {
@@ -116,9 +122,24 @@ extension CoreState {
             finish(&self)
             return nil
         }
-        let work = Work.task(StepTask(body, whileHeld: whileHeld, finish: finish), keepsKeys: keepsShards)
-        let step = Step(work, parts: allShards, isWrite: false, origin: id, at: now)
-        launch(step)
+        let starts = mayStartJournal && coreCount > 1 ? 1 : 0
+        let task = StepTask(
+            { state in
+                body(&state)
+                state.journaling.startsExpected -= starts
+            }, whileHeld: whileHeld, finish: finish)
+        let step = Step(
+            .task(task, keepsKeys: keepsShards), parts: allShards, isWrite: false, origin: id, at: now)
+        // Later tasks stay behind one that is being announced.
+        guard starts > 0 || journaling.tasksAnnounced > 0 else {
+            launch(step)
+            return step
+        }
+        journaling.tasksAnnounced += 1
+        collect({ $0.journaling.startsExpected += starts }) { state, _ in
+            state.journaling.tasksAnnounced -= 1
+            state.launch(step)
+        }
         return step
     }
 

@@ -39,6 +39,7 @@ extension CoreState {
     ) -> Call {
         Call(
             command.id, arguments, hash: hash, database: command.database, now: time ?? step.now,
+            lateMillis: step.time.lateMillis,
             flags: step.flags,
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             maxMemory: tuning.maxMemory)
@@ -75,7 +76,7 @@ extension CoreState {
         defer { ordering.giveBack(&ranges) }
         let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
         let hash = part.keyIndices == nil ? .none : shard.hash(arguments[1])
-        let mine = call(command, arguments, hash: hash, of: step, at: step.time(of: part))
+        let mine = call(command, arguments, hash: hash, of: step, at: step.now(of: part))
         return body(&self, mine)
     }
 
@@ -152,7 +153,7 @@ extension CoreState {
                 whole, keys: keys, replyRoom: room, on: &shard, effects: &effects)
         case .store:
             let before = shard.usedBytes
-            let outcome = storeWrites(part, of: whole)
+            let outcome = storeWrites(part, of: whole, step)
             if command.id.isRename, !lending.isHolding {
                 part.bytesMoved = max(0, shard.usedBytes - before)
                 noteMove(of: part.bytesMoved)
@@ -160,7 +161,7 @@ extension CoreState {
             return outcome
         case .apply:
             let wasStored = part.stores != nil
-            guard wasStored || storeWrites(part, of: whole) == .done else { return .noRoom }
+            guard wasStored || storeWrites(part, of: whole, step) == .done else { return .noRoom }
             for write in part.writes {
                 guard case .remove = write.change else { continue }
                 let changes = shard.changes
@@ -176,8 +177,12 @@ extension CoreState {
     }
 
     /// Stores what was decided for this shard. Where there is no room for something, nothing of it stays.
-    private mutating func storeWrites(_ part: Part, of call: borrowing Call) -> Outcome {
+    private mutating func storeWrites(_ part: Part, of call: borrowing Call, _ step: Step) -> Outcome {
         part.stores = 0
+        let stores = part.writes.contains { if case .store = $0.change { true } else { false } }
+        guard !step.needsMemory || !stores || lending.isHolding || makeRoom(forResultOf: call) else {
+            return .noRoom
+        }
         for write in part.writes {
             guard case .store = write.change else { continue }
             guard MultiKey.apply(write, of: call, on: &shard, effects: &effects) else {

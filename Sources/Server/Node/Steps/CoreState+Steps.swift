@@ -82,11 +82,7 @@ extension CoreState {
         let part = step.part(of: id)
         precondition(part.state == .waiting && part.place == nil, "a part asks for its keys once")
         if case .round(let round) = step.work { takeShares(of: round, for: part, step) }
-        part.queuedAt = now
-        if hasFenceTime(step) {
-            (part.looked, part.waitsAtWaveTime) = (now, true)
-            beginWait()
-        }
+        queueTime(of: part, step)
         guard takesLocks(step) else { return arrive(step) }
         var list = ordering.borrowKeys()
         let hasKeys = listLockKeys(of: part, step, in: &list)
@@ -152,8 +148,7 @@ extension CoreState {
                 part.state == .holding || part.state == .refused,
                 "a part releases its keys once, and after it has got them")
             if part.state == .holding { part.state = .released }
-            ordering.resumeExpiry(after: part)
-            if exchange(&part.waitsAtWaveTime, with: false) { endWait(since: part.queuedAt) }
+            ordering.holds.end(part.timeHold.take())
             keepStores(of: part, step)
             guard let place = part.place.take() else { continue }
             if case .relay = step.work { recordExpired(of: part) }
@@ -203,7 +198,7 @@ extension CoreState {
         publishEffects()
         if !isUnobserved, let other = step.parts.first(where: { $0.core != id }) {
             outbox.post(.step(.ready, step), to: other.core)
-        } else if office.isBehind(atMillis: now.rawValue) {
+        } else if clock.now < clock.present {
             // It can catch up with the present only when the envelope that has brought it is done.
             outbox.post(.step(.ready, step), to: id)
         } else {

@@ -128,9 +128,9 @@ extension CoreState {
     /// All keys are held, and nobody else can touch them.
     mutating func begin(_ hold: Hold, of step: Step) {
         let busyError = step.busyError
-        if let (request, copy) = hold.script.take() {
+        if let request = hold.script?.request {
             if let busyError { return refuse(request, under: hold, with: busyError) }
-            runScript(request, copy.arguments, under: hold, replying: .later)
+            if !beginScript(under: hold, mayWait: step.parts.count == 1) { ordering.roomWaits.append(hold) }
             return
         }
         guard let transaction = hold.transaction else {
@@ -170,9 +170,9 @@ extension CoreState {
             return .stopAfter
         }
         statistics.cyclesMark = Cycles.now()
-        let realTime = stopTime(at: hold.time)
+        let stopped = clock.stop(at: hold.time)
         let isDone = executeQueued(transaction.commands.body, of: transaction, index, mayYield: !isInPlace)
-        letTimePass(from: realTime)
+        clock.resume(stopped)
         guard isDone else {
             goOn(index)
             return .stopAfter

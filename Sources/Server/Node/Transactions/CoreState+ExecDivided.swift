@@ -116,14 +116,21 @@ extension CoreState {
     private mutating func joinLockingWave(
         _ index: ConnectionIndex, _ transaction: Transaction, isDirect: Bool = false
     ) {
-        let member = LockingWave.Member(
+        var member = LockingWave.Member(
             commandCount: transaction.count, byteCount: transaction.commands.body.bytes.count,
             isWrite: transaction.mayWrite, isReplayed: transaction.isReplayed)
         if isDirect { return ordering.locking.add(member, of: connections[index].socket) }
+        if hasStalledCores() { member.needsStalledCore = needsStalledCore(transaction.commands.body) }
         var keys = ordering.borrowKeys()
         defer { ordering.giveBack(&keys) }
         listKeys(of: transaction, in: &keys)
         joinLockingWave(index, member, keys: transaction.wantsAllKeys ? nil : keys)
+    }
+
+    private func needsStalledCore(_ queued: borrowing HopBatch.Body) -> Bool {
+        for request in queued.requests where needsStalledCore(request.command, queued.arguments(of: request))
+        { return true }
+        return false
     }
 
     // MARK: On the connection's core
@@ -144,14 +151,21 @@ extension CoreState {
         if account != nil { batch.body.charge(last: count, to: account) }
         followTime(to: Cycles.now())
         let isAborted = isAborted(transaction)
-        if !isAborted { executeAsOne(at: now) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) } }
+        batch.body.loans.areAllowed = true
+        if !isAborted {
+            executeAsOne(at: clock.time) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) }
+        }
         if effects.count != before { noteWrite(index) }
         let start = beginReply(index)
         if isAborted {
             transaction.writeAbort(to: &connections[index].reply)
         } else {
             connections[index].reply.array(count)
+            let headerBytes = connections[index].reply.buffer.count - start
             batch.body.writeReplies(to: &connections[index].reply)
+            if batch.body.loans.byteCount > 0 {
+                attach(batch.body.lentValues(from: headerBytes), to: index, since: start, isPlainGet: false)
+            }
         }
         outbox.recycle(batch)
         _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
@@ -196,7 +210,9 @@ extension CoreState {
             body.replies.nullArray()
         } else {
             if !exec.asker.isShare { body.replies.array(count) }
-            executeAsOne(at: now) { state in
+            let time =
+                exec.asker.isShare ? RequestTime(now: now, lateMillis: body.lateMillisOfShares) : clock.time
+            executeAsOne(at: time) { state in
                 for index in queued {
                     let (request, start) = (body.requests[index], body.replies.buffer.count)
                     state.serveOne(request, at: index, &body, of: origin)
@@ -215,8 +231,8 @@ extension CoreState {
 
     /// Runs commands at one time, and as one transaction of the journal.
     @inline(__always)
-    mutating func executeAsOne(at time: UnixMillis, _ commands: (inout CoreState) -> Void) {
-        let realTime = stopTime(at: time)
+    mutating func executeAsOne(at time: RequestTime, _ commands: (inout CoreState) -> Void) {
+        let stopped = clock.stop(at: time)
         let isWholeBlock = effects.isOn && !journaling.isCollecting
         if isWholeBlock {
             effects.noteRemovals(of: &shard, at: now)
@@ -224,6 +240,6 @@ extension CoreState {
         }
         commands(&self)
         if isWholeBlock { effects.endTransaction() }
-        letTimePass(from: realTime)
+        clock.resume(stopped)
     }
 }

@@ -20,7 +20,6 @@ extension CoreState {
     /// At the start of a turn, when the last one's wave has run here or waits for locks.
     @inline(__always)
     mutating func beginWave() {
-        slice.isLagging = false
         if !ordering.waves.members.isEmpty { releaseWaveMembers() }
         if !ordering.roomWaits.isEmpty { serveRoomWaits() }
     }
@@ -57,7 +56,7 @@ extension CoreState {
     /// Whether a request travels in the `LockingWave`. A write does so while a long script runs too: only there it can get BUSY.
     @inline(__always)
     func needsLockingWave(writesAcrossCores: Bool, isBehindSteps: Bool) -> Bool {
-        effects.isOn
+        effects.isOn || journaling.startsExpected > 0
             ? writesAcrossCores || isBehindSteps : writesAcrossCores && !node.scripting.running.isEmpty
     }
 
@@ -83,7 +82,8 @@ extension CoreState {
         if isLocking {
             let member = LockingWave.Member(
                 byteCount: call.arguments.bytes.byteCount, isWrite: isWrite,
-                isReplayed: call.flags.contains(.replays), isVerbatim: isWrite && owner == nil)
+                isReplayed: call.flags.contains(.replays), isVerbatim: isWrite && owner == nil,
+                needsStalledCore: hasStalledCores() && needsStalledCore(call.command, call.arguments))
             withKeys(of: call) { $0.joinLockingWave(index, member, keys: $1) }
         } else if call.flags.contains(.holdsKeys) {
             // Inside a transaction no fence keeps what follows behind it.

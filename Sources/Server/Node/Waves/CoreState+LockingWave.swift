@@ -4,6 +4,7 @@ import Hooks
 import Keyspace
 import Service
 import Synchronization
+import Reactor
 import Wire
 
 // The step of a `LockingWave`: on its origin, and on the cores that own its keys.
@@ -13,12 +14,46 @@ extension CoreState {
     mutating func joinLockingWave(_ index: ConnectionIndex, _ member: LockingWave.Member, keys: [LockKey]?) {
         // A blocked client gets what one request has pushed before the next one can, and is served only between steps.
         let hasWaiters = !member.isReplayed && node.waiterCount.value.load(ordering: .relaxed) > 0
-        if ordering.locking.isFull || hasWaiters && ordering.lockingKeys.overlaps(keys) {
+        if ordering.locking.isFull || ordering.locking.needsStalledCore != member.needsStalledCore
+            || hasWaiters && ordering.lockingKeys.overlaps(keys)
+        {
             launchLockingWave()
         }
         if hasWaiters { ordering.lockingKeys.insert(keys) }
         ordering.locking.add(member, of: connections[index].socket)
         noteStep(of: index, on: keys)
+    }
+
+    /// A core counts as stalled when one of its turns has taken so long.
+    private static var stallMillis: UInt64 { 20 }
+
+    /// Whether any other core is stalled. It looks at them once in a millisecond.
+    @inline(__always)
+    mutating func hasStalledCores() -> Bool {
+        if ordering.stalled.at != clock.present { findStalledCores() }
+        return !ordering.stalled.cores.isEmpty
+    }
+
+    @inline(never)
+    private mutating func findStalledCores() {
+        ordering.stalled.at = clock.present
+        ordering.stalled.cores.removeAll(keepingCapacity: true)
+        for core in 0..<coreCount {
+            let began = Instant(nanoseconds: node.cores[core].turnBeganAt.load(ordering: .relaxed))
+            if began.advanced(byMillis: Self.stallMillis) < instant {
+                ordering.stalled.cores.append(CoreID(core))
+            }
+        }
+    }
+
+    /// Whether a key of a command belongs to one of the cores that `hasStalledCores` has found.
+    @inline(never)
+    func needsStalledCore(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        for index in command.keyIndices(in: arguments)
+        where ordering.stalled.cores.contains(owner(of: arguments[index])) {
+            return true
+        }
+        return false
     }
 
     /// Sends the open locking wave on its way, if there is one.
@@ -41,12 +76,15 @@ extension CoreState {
         guard let batch = part.commands else { preconditionFailure("a part of a wave has its batch") }
         if round == .first, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
         guard round == (step.isDoneInFirstRound ? .first : .apply) else { return .done }
-        let realTime = stopTime(at: wave.isReplayed ? now : step.time(of: part))
+        let stopped = clock.stop(at: wave.isReplayed ? now : step.now(of: part))
+        (batch.body.lateMillisOfShares, batch.body.loans.areAllowed) = (
+            step.isDoneInFirstRound ? 0 : step.time.lateMillis, true
+        )
         let isRecorded = effects.isOn
         if wave.isVerbatim { effects.isOn = false }
         serveUnderLocks(&batch.body, of: step.origin)
         effects.isOn = isRecorded
-        letTimePass(from: realTime)
+        clock.resume(stopped)
         if wave.isVerbatim, isRecorded { part.changedBy = batch.body.commandsThatChanged }
         return .done
     }

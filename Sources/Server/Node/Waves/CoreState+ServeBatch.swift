@@ -13,11 +13,11 @@ extension CoreState {
         precondition(batch.body.replyEnds.isEmpty, "a batch is served once")
         statistics.counters.hopBatchesServed += 1
         statistics.counters.hopsServed &+= UInt64(batch.body.requests.count)
-        let realTime = batch.timeOfHolders.map { stopTime(at: $0) }
+        let stopped = batch.timeOfHolders.map { clock.stop(at: $0) }
         batch.body.loans.areAllowed = true
         serveAll(&batch.body, of: batch.origin, mayWait: true)
         servedBytes += batch.body.replies.buffer.count
-        if let realTime { letTimePass(from: realTime) }
+        if let stopped { clock.resume(stopped) }
         outbox.post(.replies(batch), to: batch.origin)
     }
 
@@ -56,9 +56,8 @@ extension CoreState {
         -> Bool
     {
         if mayWait, !ordering.locks.isIdle, waitsForLock(at: index, &body, of: origin) { return false }
-        guard body.requests[index].needsMemory else { return true }
-        memory.followGrowth(of: shard)
-        return !isOverMemory || makeRoom(at: index, &body, of: origin, mayWait: mayWait)
+        return !body.requests[index].needsMemory || !isOverMemory
+            || makeRoom(at: index, &body, of: origin, mayWait: mayWait)
     }
 
     /// EXEC, WATCH or a script.
@@ -88,9 +87,7 @@ extension CoreState {
     mutating func serveOne(
         _ request: HopRequest, at index: Int, _ body: inout HopBatch.Body, of origin: CoreID
     ) {
-        let (charge, mayLend, start) = (
-            body.charge(at: index), body.loans.areAllowed, body.replies.buffer.count
-        )
+        let (charge, mayLend) = (body.charge(at: index), body.loans.areAllowed)
         if request.asker.isShare {
             body.requests[index].firstAnswer = UInt32(truncatingIfNeeded: body.answerLengths.count)
         }
@@ -100,7 +97,7 @@ extension CoreState {
         if request.flags.contains(.mayBlock), let wait = body.replies.takeWait() {
             body.waits.append((index, wait))
         }
-        if shard.loans != nil { keepLoans(of: index, since: start, in: &body.loans) }
+        if shard.loans != nil { keepLoans(in: &body) }
         if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
         if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
     }
@@ -109,10 +106,12 @@ extension CoreState {
         @inline(never) get { shard.loans?.reduce(0) { $0 + $1.loan.byteCount } ?? 0 }
     }
 
+    /// They belong to the reply that is being written, which in a transaction is that of EXEC.
     @inline(never)
-    private mutating func keepLoans(of request: Int, since start: Int, in kept: inout BatchLoans) {
+    private mutating func keepLoans(in body: inout HopBatch.Body) {
         guard let loans = shard.loans.take(), !loans.isEmpty else { return }
-        kept.add(loans.map { LentValue($0, from: id, since: start) }, request: request)
+        let (request, start) = (body.replyEnds.count, body.replyStart(body.replyEnds.count))
+        body.loans.add(loans.map { LentValue($0, from: id, since: start) }, request: request)
     }
 
     /// Returns the cycles spent, and leaves lent values in `shard.loans`.
@@ -129,7 +128,7 @@ extension CoreState {
         charge?.begin(&replies)
         let arguments = Arguments(
             bytes: bytes.bytes.extracting(request.bytes), ranges: ranges.span.extracting(request.ranges))
-        let call = request.call(arguments, at: now, tuning, random: statistics.chance)
+        let call = request.call(arguments, at: clock.time, tuning, random: statistics.chance)
         attribute(request, call, of: origin)
         if mayLend, call.lendsValues, request.asker.takesLoans { shard.loans = [] }
         let answersByKey = isShare && call.command == .mget
@@ -195,17 +194,18 @@ extension HopBatch.Body {
     borrowing func call(of request: HopRequest, at now: UnixMillis, _ tuning: CoreTuning, random: UInt64 = 0)
         -> Call
     {
-        request.call(arguments(of: request), at: now, tuning, random: random)
+        request.call(arguments(of: request), at: RequestTime(now: now), tuning, random: random)
     }
 }
 
 extension HopRequest {
     @_lifetime(copy arguments) @inline(__always)
-    fileprivate func call(_ arguments: Arguments, at now: UnixMillis, _ tuning: CoreTuning, random: UInt64)
+    fileprivate func call(_ arguments: Arguments, at time: RequestTime, _ tuning: CoreTuning, random: UInt64)
         -> Call
     {
         Call(
-            command, arguments, hash: hash, database: database, now: now, flags: flags,
+            command, arguments, hash: hash, database: database, now: time.now, lateMillis: time.lateMillis,
+            flags: flags,
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: random,
             maxMemory: tuning.maxMemory)

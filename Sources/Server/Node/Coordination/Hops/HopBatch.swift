@@ -25,11 +25,12 @@ final class HopBatch: @unchecked Sendable {
     var origin: CoreID
     var body = Body()
     /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
-    var timeOfHolders: UnixMillis?
+    var timeOfHolders: RequestTime?
     /// Of a share that waits for a lock: the time of its wave.
     var waveTime: UnixMillis?
-    /// Of any request that waits for a lock: since when.
-    var queuedAt = UnixMillis(rawValue: 0)
+    var timeHold: TimeHold?
+    /// Of any request that waits for a lock: `TimeHolds.mark` when it began to.
+    var mark: UInt64 = 0
 
     init(origin: CoreID) {
         self.origin = origin
@@ -61,6 +62,8 @@ final class HopBatch: @unchecked Sendable {
         var waits: [(request: Int, wait: Wait)] = []
         /// The number of the origin's `Wave` that its shares belong to; negative if it has none.
         var wave: Int32 = -1
+        /// `RequestTime.lateMillis` of its shares, which must be the same on all shards.
+        var lateMillisOfShares: Int32 = 0
         /// The reply to a share is a row of answers: one for each key of an MGET, and one for any other command. These are their lengths.
         var answerLengths: [Int] = []
         /// The divided commands that took long enough here for the slow log.
@@ -224,8 +227,18 @@ extension HopBatch.Body {
     /// The reply to request `index`.
     @_lifetime(borrow self)
     borrowing func reply(_ index: Int) -> RawSpan {
-        let start = index == 0 ? 0 : replyEnds[index - 1]
-        return replies.buffer.bytes.extracting(start..<replyEnds[index])
+        replies.buffer.bytes.extracting(replyStart(index)..<replyEnds[index])
+    }
+
+    func replyStart(_ index: Int) -> Int { index == 0 ? 0 : replyEnds[index - 1] }
+
+    /// The lent values of all replies, for a buffer that has those from `start` on.
+    func lentValues(from start: Int) -> [LentValue] {
+        var all: [LentValue] = []
+        for index in requests.indices {
+            for value in loans[index] ?? [] { all.append(value.moved(by: start + replyStart(index))) }
+        }
+        return all
     }
 
     /// Copies all replies.
@@ -234,7 +247,7 @@ extension HopBatch.Body {
     /// Makes it ready to be filled again; memory is kept up to a bound.
     mutating func reset() {
         loans.reset()
-        (isAdopting, wave) = (false, -1)
+        (isAdopting, wave, lateMillisOfShares) = (false, -1, 0)
         if !attachments.isEmpty { attachments.removeAll(keepingCapacity: true) }
         if !answerLengths.isEmpty { answerLengths.removeAll(keepingCapacity: answerLengths.count <= 1 << 12) }
         if !slowCommands.isEmpty { slowCommands = [] }

@@ -25,13 +25,15 @@ struct ExclusiveState {
         case ending
     }
 
-    /// A client, and when the request that needs a step had come.
-    typealias Waiting = (client: SocketID, since: UnixMillis)
+    /// A client, and the start of the turn by which the request that needs a step had come.
+    typealias Waiting = (client: SocketID, since: Instant)
 
     var stage = Stage.idle
     /// The client of `waiting` that is being served, and when the last of its requests had come.
     var served: Waiting?
-    var servedInputAt = UnixMillis(rawValue: 0)
+    var servedInputAt = Instant.past
+    /// The start of the turn that has begun the step.
+    var beganAt = Instant.past
     /// The clients that wait for a step, oldest first, from `firstWaiting` on. Bound: each connection once.
     private var waiting: [Waiting] = []
     private var firstWaiting = 0
@@ -100,10 +102,10 @@ struct ExclusiveState {
         (stepsToSkip, isKept, wasReused, isServing) = (backOff, false, false, false)
     }
 
-    mutating func enqueue(_ client: SocketID, since: UnixMillis) { waiting.append((client, since)) }
+    mutating func enqueue(_ client: SocketID, since: Instant) { waiting.append((client, since)) }
 
     /// The client is served first when the shards have come, however long that takes.
-    mutating func enqueueFirst(_ client: SocketID, since: UnixMillis) {
+    mutating func enqueueFirst(_ client: SocketID, since: Instant) {
         waiting.insert((client, since), at: firstWaiting)
         stage = .locked(until: nil)
     }

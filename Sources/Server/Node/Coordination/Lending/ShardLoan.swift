@@ -81,6 +81,9 @@ final class ShardLoan: @unchecked Sendable {
             || !shard.observation.leases.ended.isEmpty
     }
 
+    /// Bytes that scripts have added, of which the owner has not told the other cores.
+    var grownBytes: Int { shard.usedBytes - bytesAtOffer }
+
     /// Adds the shard's keyspace events to those of the runner's own. False if it has none.
     func moveEvents(to own: inout Shard) -> Bool {
         guard !shard.events.isEmpty else { return false }

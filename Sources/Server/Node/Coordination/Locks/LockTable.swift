@@ -55,6 +55,8 @@ struct LockTable<Call, Request> {
         var isWholeShard = false
         /// Keys whose queue it does not lead yet.
         var keysAwaited = 0
+        /// The call holds its keys only to keep a place, and has not looked at them.
+        var isUnused = false
 
         init() {}
 
@@ -129,6 +131,11 @@ struct LockTable<Call, Request> {
     /// The keys of a call that has not finished; nil for the whole shard.
     func keys(of place: Place) -> [Key]? {
         entries[place.index].isWholeShard ? nil : entries[place.index].keys
+    }
+
+    /// While a call does not use its keys, they may be evicted.
+    mutating func setUnused(_ isUnused: Bool, _ place: Place?) {
+        if let place { entries[place.index].isUnused = isUnused }
     }
 
     /// Whether one call holds all keys.
@@ -218,7 +225,7 @@ struct LockTable<Call, Request> {
         let index = freeEntries.popLast() ?? entries.count
         if index == entries.count { entries.append(Entry()) }
         entries[index].who = who
-        entries[index].isWholeShard = keys == nil
+        (entries[index].isWholeShard, entries[index].isUnused) = (keys == nil, false)
         if let keys { entries[index].keys.append(contentsOf: keys) }
         return index
     }
@@ -341,4 +348,9 @@ struct LockTable<Call, Request> {
 
 extension LockTable: KeyLocks {
     func isLocked(hash: UInt64) -> Bool { !isIdle && isLocked(Key(hash: hash)) }
+
+    func isInUse(hash: UInt64) -> Bool {
+        guard let index = wholeShardHolder ?? held.index(of: hash).map({ Int(held[$0].head) }) else { return false }
+        return entries[index].isCall && entries[index].keysAwaited == 0 && !entries[index].isUnused
+    }
 }

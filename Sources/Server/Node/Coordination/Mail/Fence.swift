@@ -2,12 +2,12 @@ import Hooks
 import Synchronization
 
 /// Makes the envelopes of one turn arrive everywhere at one logical time (see `PostOffice`). Shared by their sender and recipients.
-/// Unchecked because of `recipients` and `senderMillis`, which do not change while others may read them.
+/// Unchecked because of `recipients` and `setBackMillis`, which do not change while others may read them.
 final class Fence: @unchecked Sendable {
     /// Written by the sender before the fence is complete, and read by others only afterwards.
     var recipients: [CoreID] = []
-    /// The sender's wall clock, if the envelopes have a wave that runs at one time. Written before the first is posted.
-    var senderMillis: Int64?
+    /// The sender's `TurnClock.setBackMillis`, if the envelopes have a wave that runs at one time. Written before the first is posted.
+    var setBackMillis: Int64?
     /// Twice its time, plus one if it is complete. Until then the time is the earliest that it may get.
     private let state = Atomic<UInt64>(0)
     private let hasRaisedClocks = Atomic<Bool>(false)
@@ -21,17 +21,14 @@ final class Fence: @unchecked Sendable {
         hasRaisedClocks.store(false, ordering: .relaxed)
     }
 
-    /// The earliest logical time of a millisecond of the wall clock.
+    /// The earliest logical time of a millisecond: of the wall clock, plus what that has been set back by.
     static func time(atMillis millis: Int64) -> UInt64 { UInt64(max(0, millis)) << counterBits }
 
     /// The low bits of a logical time count the fences of one millisecond.
     private static var counterBits: UInt64 { 20 }
 
-    /// The millisecond at which its wave runs; nil if it has none. A clock that has been set back by more than a second is followed.
-    func waveMillis(at time: UInt64) -> Int64? {
-        let millis = Int64(time >> Self.counterBits)
-        return senderMillis.map { millis > $0 + 1000 ? $0 : millis }
-    }
+    /// The millisecond of the wall clock at which its wave runs; nil if it has none.
+    func waveMillis(at time: UInt64) -> Int64? { setBackMillis.map { Int64(time >> Self.counterBits) - $0 } }
 
     /// Nil until it is complete.
     var time: UInt64? {

@@ -12,7 +12,7 @@ struct Inbox: @unchecked Sendable {
         /// The address of the newest envelope, which the stack retains; 0 if there is none.
         let top = Atomic<UInt>(0)
         let clock = Atomic<UInt64>(0)
-        let timedCount = Atomic<Int>(0)
+        let fencedCount = Atomic<Int>(0)
     }
 
     private let line: UnsafeMutablePointer<Line>
@@ -39,11 +39,12 @@ struct Inbox: @unchecked Sendable {
         if clock < time { _ = unsafe line.pointee.clock.max(time, ordering: .sequentiallyConsistent) }
     }
 
-    /// How many things still have to run on this core at the time of their fence: envelopes, and what waits for keys.
-    var timedCount: Int { unsafe line.pointee.timedCount.load(ordering: .sequentiallyConsistent) }
+    /// How much is ordered behind the steps that hold keys here, and may have an earlier time or effects on other shards: fenced
+    /// envelopes, fenced `TimeHolds`, and one for all that waits for the whole shard.
+    var fencedCount: Int { unsafe line.pointee.fencedCount.load(ordering: .sequentiallyConsistent) }
 
-    func addTimed(_ count: Int) {
-        unsafe line.pointee.timedCount.add(count, ordering: .sequentiallyConsistent)
+    func countFenced(_ change: Int) {
+        unsafe line.pointee.fencedCount.add(change, ordering: .sequentiallyConsistent)
     }
 
     /// On any core.

@@ -26,7 +26,7 @@ struct Outbox: ~Copyable {
     struct OpenBatch: ~Copyable {
         var batch: HopBatch?
         var body = HopBatch.Body()
-        var timeOfHolders: UnixMillis?
+        var timeOfHolders: RequestTime?
 
         var isOpen: Bool { !body.isEmpty }
         var hasRoom: Bool {
@@ -150,12 +150,11 @@ struct Outbox: ~Copyable {
     /// Adds a script that needs only the shard of a lane.
     /// - Parameter sharesBatch: more requests may follow in its batch. The owner looks at the clock only between batches.
     mutating func request(
-        _ call: borrowing Call, _ script: ScriptRequest, in lane: Lane, sharesBatch: Bool, needsMemory: Bool
+        _ call: borrowing Call, _ script: ScriptRequest, in lane: Lane, sharesBatch: Bool
     ) {
         request(
             call, of: .connection(script.caller, ticket: script.ticket), version: script.version, in: lane)
         open[lane.index].body.attach(.script(script))
-        if needsMemory { changeLast(in: lane) { $0.needsMemory = true } }
         if !sharesBatch || open[lane.index].body.attachments.count >= 64 { seal(lane) }
     }
 
@@ -170,7 +169,7 @@ struct Outbox: ~Copyable {
 
     /// Makes sure that the batch of a lane can take a share of a wave, which must be added next.
     @inline(__always)
-    mutating func openBatch(in lane: Lane, forWave number: Int32, timeOfHolders: UnixMillis?) {
+    mutating func openBatch(in lane: Lane, forWave number: Int32, timeOfHolders: RequestTime?) {
         if open[lane.index].body.wave >= 0, open[lane.index].body.wave != number { seal(lane) }
         openBatch(in: lane, timeOfHolders: timeOfHolders)
         open[lane.index].body.wave = number
@@ -206,7 +205,7 @@ struct Outbox: ~Copyable {
 
     /// Makes sure that the batch of a lane can take a request, which must be added next.
     @inline(__always)
-    private mutating func openBatch(in lane: Lane, timeOfHolders: UnixMillis?) {
+    private mutating func openBatch(in lane: Lane, timeOfHolders: RequestTime?) {
         let fits =
             open[lane.index].isOpen && open[lane.index].timeOfHolders == timeOfHolders
             && open[lane.index].hasRoom
@@ -214,7 +213,7 @@ struct Outbox: ~Copyable {
     }
 
     @inline(never)
-    private mutating func beginBatch(in lane: Lane, timeOfHolders: UnixMillis?) {
+    private mutating func beginBatch(in lane: Lane, timeOfHolders: RequestTime?) {
         seal(lane)
         let batch = emptyBatch()
         batch.timeOfHolders = timeOfHolders
@@ -316,6 +315,7 @@ struct Outbox: ~Copyable {
 
     /// A batch has come back and is of no more use: keeps it for the next turn.
     mutating func recycle(_ batch: HopBatch) {
+        precondition(batch.timeHold == nil, "a batch that has waited has ended its hold on the time")
         (batch.waveTime, batch.timeOfHolders) = (nil, nil)
         let isSmall = batch.body.capacity <= Self.smallBytesMax
         guard isSmall ? smallPool.count < Self.smallPooledMax : pool.count < Self.pooledMax else { return }
@@ -334,5 +334,5 @@ struct Outbox: ~Copyable {
 }
 
 extension Call {
-    var timeOfHolders: UnixMillis? { flags.contains(.holdsKeys) ? now : nil }
+    var timeOfHolders: RequestTime? { flags.contains(.holdsKeys) ? time : nil }
 }

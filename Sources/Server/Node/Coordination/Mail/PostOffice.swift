@@ -22,8 +22,9 @@ import Reactor
 /// No core waits for another, and a fence touches only the cores that it concerns.
 ///
 /// The logical time is a hybrid clock (Kulkarni and others, 2014): its high bits are milliseconds of the wall clock. A core raises its
-/// clock before it uses a new millisecond (`advance`), and then looks for fences. So a fence names one millisecond at which no recipient
-/// has expired a key yet, and all shards run their parts of a wave at that millisecond.
+/// clock before it uses a new millisecond (`announce`), and then looks for fences. So a fence names one millisecond at which no recipient
+/// has expired a key yet, and all shards run their parts of a wave at that millisecond. What the wall clock has been set back by is added
+/// to the logical time, which therefore never runs ahead of it.
 struct PostOffice: ~Copyable {
     /// A fenced envelope whose place in the order is certain.
     private struct Due {
@@ -52,8 +53,10 @@ struct PostOffice: ~Copyable {
     var needsFence = false
     /// Whether that fence has a wave or a step, which runs at one time on several cores.
     var hasTimedWave = false
-    /// The latest millisecond that this core has announced.
-    private var millis: Int64 = 0
+    /// The latest millisecond that this core has announced, in logical time, and how far that is ahead of the wall clock.
+    private var (millis, setBackMillis): (Int64, Int64) = (0, 0)
+    /// What `noteGate` was told last.
+    private var hasWaitingAtGate = false
     private let inboxes: [Inbox]
     private let doorbells: [Doorbell]
     /// Keeps those two alive.
@@ -102,7 +105,7 @@ struct PostOffice: ~Copyable {
         if needsFence {
             let fence = openFence()
             fence.recipients.append(recipient)
-            if fence.senderMillis != nil { inboxes[recipient.index].addTimed(1) }
+            inboxes[recipient.index].countFenced(1)
             isUnfenced[recipient.index] = false
         } else if !isUnfenced[recipient.index], !messages.allSatisfy(\.isReplies) {
             isUnfenced[recipient.index] = true
@@ -136,7 +139,7 @@ struct PostOffice: ~Copyable {
         while index < earlierFences.count, !isKnownUniquelyReferenced(&earlierFences[index]) { index += 1 }
         let opened = index < earlierFences.count ? earlierFences.remove(at: index) : Fence()
         opened.reset()
-        opened.senderMillis = hasTimedWave ? millis : nil
+        opened.setBackMillis = hasTimedWave ? setBackMillis : nil
         fence = opened
         return opened
     }
@@ -149,52 +152,55 @@ struct PostOffice: ~Copyable {
 
     // MARK: Receiving
 
-    /// Empties the inbox, and finds out what may be opened. Returns whether there is any mail.
+    /// Empties the inbox. Returns whether there is any mail; then `orderMail` has to follow.
+    ///
+    /// A core that announces the present in between runs none of this mail at a time before its arrival: an earlier wave is then
+    /// complete, and is opened first.
     @inline(__always)
-    mutating func collect() -> Bool {
+    mutating func takeInMail() -> Bool {
         if isEmpty { return false }
         fetch()
         firstUnchecked = arrivals
-        if !fenced.isEmpty { orderFenced() }
         return true
     }
 
-    /// Announces that this core wants to go on to a millisecond. False if a wave that it has not run yet has an earlier one.
-    mutating func advance(toMillis wanted: Int64) -> Bool {
-        millis = wanted
-        inboxes[id.index].raiseClock(to: Fence.time(atMillis: wanted))
-        return isEmpty || !hasWave(before: wanted)
-    }
-
-    /// Whether this core has announced a later millisecond than that of the mail at hand.
-    func isBehind(atMillis time: Int64) -> Bool { time < millis }
-
-    /// Something that a fence has brought begins (1) or ends (-1) to wait for keys of this core.
-    func countWait(_ change: Int) { inboxes[id.index].addTimed(change) }
-
-    /// How many things have to run on a core at the time of their fence. Later fences get this millisecond or a later one, since their
-    /// senders count their envelopes before they read the clock.
-    func timedCount(on core: CoreID, afterRaisingTo millis: Int64) -> Int {
-        inboxes[core.index].raiseClock(to: Fence.time(atMillis: millis))
-        return inboxes[core.index].timedCount
-    }
-
-    /// A turn begins in a millisecond. The waves with an earlier one are the first mail that it opens.
+    /// Finds out what may be opened.
     @inline(__always)
-    mutating func beginTurn(atMillis now: Int64) {
-        if now != millis { _ = advance(toMillis: now) }
+    mutating func orderMail() {
+        if !fenced.isEmpty { orderFenced() }
     }
 
-    private mutating func hasWave(before wanted: Int64) -> Bool {
+    /// Announces that this core wants to go on to a millisecond of the wall clock. Returns the time of the earliest wave that it has yet
+    /// to run; all that come later have this millisecond or a later one.
+    mutating func announce(millis wanted: Int64, setBack: Int64) -> Int64? {
+        (millis, setBackMillis) = (wanted + setBack, setBack)
+        inboxes[id.index].raiseClock(to: Fence.time(atMillis: millis))
+        guard !isEmpty else { return nil }
         fetch()
-        var isFound = dueWaveMillis ?? wanted < wanted
+        var earliest = dueWaveMillis
         for envelope in fenced {
             guard let fence = envelope.fence,
-                let time = fence.time(orPostponePast: Fence.time(atMillis: wanted))
+                let time = fence.time(orPostponePast: Fence.time(atMillis: millis)),
+                let wave = fence.waveMillis(at: time)
             else { continue }
-            if fence.waveMillis(at: time) ?? wanted < wanted { isFound = true }
+            earliest = min(earliest ?? wave, wave)
         }
-        return isFound
+        return earliest
+    }
+
+    /// Counts what waits behind a step that holds the whole shard. Call it before the envelope or the turn that has brought that is over.
+    @inline(__always)
+    mutating func noteGate(hasWaiting: Bool) {
+        guard hasWaiting != hasWaitingAtGate else { return }
+        hasWaitingAtGate = hasWaiting
+        inboxes[id.index].countFenced(hasWaiting ? 1 : -1)
+    }
+
+    /// A core's `Inbox.fencedCount`. Later fences get this millisecond of the wall clock or a later one, since their senders count their
+    /// envelopes before they read the clock.
+    func fencedCount(on core: CoreID, afterRaisingTo wanted: Int64) -> Int {
+        inboxes[core.index].raiseClock(to: Fence.time(atMillis: wanted + setBackMillis))
+        return inboxes[core.index].fencedCount
     }
 
     /// The millisecond of the wave that is being opened, or of the next one that is due.
@@ -208,7 +214,8 @@ struct PostOffice: ~Copyable {
     mutating func takeDue() -> Message? {
         while let next = due.last {
             guard let head = queues[next.sender.index].first, head.arrival <= next.arrival else {
-                if due.removeLast().waveMillis != nil { inboxes[id.index].addTimed(-1) }
+                due.removeLast()
+                inboxes[id.index].countFenced(-1)
                 continue
             }
             if let message = pop(from: next.sender) { return message }

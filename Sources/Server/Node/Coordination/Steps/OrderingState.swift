@@ -14,14 +14,13 @@ struct OrderingState: ~Copyable {
 
     /// Who may touch this shard's keys, and in which order.
     var locks = Locks()
-    /// Writes that wait for other cores to evict, oldest first. A hold keeps the keys of each.
+    /// Writes that wait for other cores to evict, oldest first. A hold keeps the keys of each, or the shard for a script.
     var roomWaits: [Hold] = []
     /// This shard is counted in `MultiWrites` as nearly full.
     var isNearlyFull = false
-    /// Since when steps hold keys here, or shares of waves wait for them. For them nothing expires that had not then.
-    private(set) var heldSince: [UnixMillis] = []
-    /// Those among them that are the times of waves.
-    private var waveTimes: [UnixMillis] = []
+    var holds: TimeHolds
+    /// The cores that have been in one turn for long, and when they were last looked for.
+    var stalled = (cores: [CoreID](), at: UnixMillis(rawValue: 0))
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
     var reloadStep: Step?
 
@@ -47,40 +46,7 @@ struct OrderingState: ~Copyable {
     private var ranges: [ArgumentRange] = []
     private var writer = ReplyWriter(version: .v2)
 
-    init() {}
-
-    mutating func stopExpiry(for part: Part, at time: UnixMillis) {
-        (part.looked, part.stopsExpiry) = (time, true)
-        heldSince.append(time)
-    }
-
-    mutating func resumeExpiry(after part: Part) {
-        if exchange(&part.stopsExpiry, with: false) { resumeExpiry(stoppedAt: part.looked) }
-    }
-
-    /// A share of a wave begins to wait for its keys. Until it ends, nothing ahead of it runs at a later time.
-    mutating func beginWait(ofWaveAt time: UnixMillis) {
-        heldSince.append(time)
-        waveTimes.append(time)
-    }
-
-    mutating func endWait(ofWaveAt time: UnixMillis) {
-        guard let index = waveTimes.firstIndex(of: time) else {
-            preconditionFailure("a waiting wave is not listed on its core")
-        }
-        waveTimes.remove(at: index)
-        resumeExpiry(stoppedAt: time)
-    }
-
-    /// The time of the first wave that may wait behind what was queued at `time`.
-    func timeOfWave(behind time: UnixMillis) -> UnixMillis? { waveTimes.lazy.filter { $0 >= time }.min() }
-
-    private mutating func resumeExpiry(stoppedAt time: UnixMillis) {
-        guard let index = heldSince.firstIndex(of: time) else {
-            preconditionFailure("what stops expiry is not listed on its core")
-        }
-        heldSince.remove(at: index)
-    }
+    init(inbox: Inbox) { holds = TimeHolds(inbox: inbox) }
 
     /// Keeps a step that has just begun, if it is small, in place of the oldest.
     mutating func keepRecent(_ step: Step) {

@@ -22,14 +22,13 @@ final class Part: @unchecked Sendable {
     var state = State.waiting
     /// This shard's batch of a locking wave or of a replica's round, and their replies. The origin takes them back when it replies.
     var commands: HopBatch?
-    /// When it asked for its keys.
-    var queuedAt = UnixMillis(rawValue: 0)
+    /// `TimeHolds.mark` when it asked for its keys.
+    var mark: UInt64 = 0
     /// The time of the step's fence. Without one, when it got its keys.
     var looked = UnixMillis(rawValue: 0)
-    /// `looked` is in `OrderingState.heldSince`.
-    var stopsExpiry = false
-    /// `queuedAt` is the time of the step's fence, and the part has not released its keys yet.
-    var waitsAtWaveTime = false
+    var hasFenceTime = false
+    /// Keeps the shard's keys from expiring after `looked`, until the part releases its own.
+    var timeHold: TimeHold?
     /// What a planned command has read, by the index of a key.
     var images: [(index: Int, image: KeyImage)] = []
     /// What it has to write.

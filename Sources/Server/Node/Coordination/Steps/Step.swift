@@ -32,7 +32,7 @@ enum StepMessage {
 ///
 /// **A step has one time.** Like a wave, a step on several shards has the time of its fence, and until its release their keys do not
 /// expire. So times never decrease along a key's queue. If it has had to wait and nothing waits behind it, it catches up with the
-/// present when all parts have their keys, so that the TTLs that it sets count from then.
+/// present when all parts have their keys. The TTLs that it sets count from then in any case (`RequestTime`).
 final class Step: @unchecked Sendable {
     /// A client, the place of the reply among its others, and its dialect.
     typealias Client = (socket: SocketID, ticket: UInt32, version: RESPVersion)
@@ -51,9 +51,12 @@ final class Step: @unchecked Sendable {
     let client: Client
     private(set) var stage: Stage
     /// The step's time. Until `isTimed`, when it was asked for.
-    var now: UnixMillis
+    var time: RequestTime
+    var now: UnixMillis { time.now }
     /// A command of a transaction has the transaction's time, and what a primary has sent sees no key expire.
     var isTimed: Bool
+    /// The shards judge whether there is memory for what it stores, which may be far more than its request.
+    var needsMemory = false
     /// What it has written, on its way to the journal, and who receives that. The audience is known when all parts have their keys.
     let block = JournalBlock()
     var audience = Journal.Audience()
@@ -72,7 +75,7 @@ final class Step: @unchecked Sendable {
     ) {
         precondition(!parts.isEmpty, "a step has a part")
         (self.work, self.request, self.flags, self.parts) = (work, request, flags, parts)
-        (self.isWrite, self.origin, self.now, self.client) = (isWrite, origin, now, client)
+        (self.isWrite, self.origin, self.client, time) = (isWrite, origin, client, RequestTime(now: now))
         dependence = work.dependence(partCount: parts.count)
         isRefusable = !flags.contains(.replays) && work.isRefusable
         // The sides of a relay start by themselves, and only the last one answers.
@@ -94,7 +97,7 @@ final class Step: @unchecked Sendable {
     var stopsExpiry: Bool { !isTimed && !isDoneInFirstRound }
 
     /// The time at which a part that has its keys works.
-    func time(of part: Part) -> UnixMillis { isTimed ? now : part.looked }
+    func now(of part: Part) -> UnixMillis { isTimed ? now : part.looked }
 
     /// On the origin.
     func handle(_ event: Stage.Event, on core: CoreID) -> Stage.Next {

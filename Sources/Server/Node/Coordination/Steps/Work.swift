@@ -113,12 +113,14 @@ final class Hold {
     /// Nil once the keys are let go.
     var step: Step?
     /// The time that all commands see.
-    var time = UnixMillis(rawValue: 0)
+    var time = RequestTime()
     /// A script that begins when the shards are held.
     var script: (request: ScriptRequest, arguments: RequestCopy)?
     /// A long script has given up the shards, and kept these keys.
     var lockedKeys: Set<LockKey>?
     var hasScriptWritten = false
+    /// Of a write that waits for room: its key groups, and `Shard.keyGroupGeneration` of their numbers.
+    var groups = (numbers: [Int](), generation: 0)
 
     init(_ shards: ShardSet, for transaction: Transaction? = nil) {
         (self.shards, self.transaction) = (shards, transaction)

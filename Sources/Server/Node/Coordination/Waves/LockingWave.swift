@@ -14,6 +14,8 @@ struct LockingWave {
     private(set) var isReplayed = false
     /// It has only divided MSETs and DELs, which the origin records as they came. Otherwise the shards record their shares.
     private(set) var isVerbatim = true
+    /// Its requests need a core that is stalled. Those that do not travel in another wave, so that they need not wait.
+    private(set) var needsStalledCore = false
     private var (commandCount, byteCount) = (0, 0)
     /// Its only request, if its watches or its slot can abort that.
     var transaction: Transaction?
@@ -33,6 +35,7 @@ struct LockingWave {
         var isReplayed: Bool
         /// It is a divided MSET or DEL outside a transaction.
         var isVerbatim = false
+        var needsStalledCore = false
     }
 
     mutating func add(_ member: Member, of client: SocketID) {
@@ -40,6 +43,6 @@ struct LockingWave {
         if clients.last != client { clients.append(client) }
         (commandCount, byteCount) = (commandCount + member.commandCount, byteCount + member.byteCount)
         (isWrite, isReplayed) = (isWrite || member.isWrite, isReplayed || member.isReplayed)
-        isVerbatim = isVerbatim && member.isVerbatim
+        (isVerbatim, needsStalledCore) = (isVerbatim && member.isVerbatim, member.needsStalledCore)
     }
 }

@@ -153,8 +153,12 @@ struct Wave: ~Copyable {
         if request.isTransaction { reply.array(request.commands.count) }
         for command in request.commands {
             let start = reply.buffer.count
-            write(commands[command], firstShare: request.firstShare, to: &reply, lent: &lent)
-            commands[command].replyBytes = reply.buffer.count - start + lent.byteCount
+            var own: [LentValue] = []
+            write(commands[command], firstShare: request.firstShare, to: &reply, lent: &own)
+            commands[command].replyBytes = reply.buffer.count - start
+            guard !own.isEmpty else { continue }
+            commands[command].replyBytes += own.byteCount
+            lent += own
         }
     }
 
@@ -167,6 +171,7 @@ struct Wave: ~Copyable {
         switch command.merge {
         case nil:
             let answer = nextAnswer(of: firstShare + Int(pieces[command.pieces.lowerBound]))
+            if !loans.isEmpty { lent = takeLoans(in: answer, movedTo: start) }
             return reply.buffer.append(bytes.bytes.extracting(answer))
         case .gather: failure = gather(command.pieces, firstShare: firstShare, to: &reply, lent: &lent)
         case let merge?: failure = add(command.pieces, as: merge, firstShare: firstShare, to: &reply)
@@ -176,6 +181,16 @@ struct Wave: ~Copyable {
         unused += exchange(&lent, with: [])
         reply.buffer.truncate(to: start)
         reply.buffer.append(bytes.bytes.extracting(failure))
+    }
+
+    /// The lent values of an answer that is copied to `start` of a reply.
+    @inline(never)
+    private mutating func takeLoans(in answer: Range<Int>, movedTo start: Int) -> [LentValue] {
+        loans.keys.filter(answer.contains).sorted().compactMap { offset in
+            var value = loans.removeValue(forKey: offset)
+            value?.offset = offset - answer.lowerBound + start
+            return value
+        }
     }
 
     /// Writes an array of the answers. Returns the error among them.
