@@ -105,7 +105,9 @@ package struct CoreScripts {
     {
         let digest = SHA1(of: text)
         if let known = scripts.find(digest, in: shared.scripts) {
-            if isLoaded { try shared.scripts.add(known, as: digest, isLoaded: true) }
+            if isLoaded {
+                try shared.scripts.add(known, as: digest, isLoaded: true, maxMemory: limits.maxMemory)
+            }
             return known
         }
         let script = try Script(text, digest: digest)

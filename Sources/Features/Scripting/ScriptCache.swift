@@ -17,6 +17,8 @@ package final class ScriptCache: Sendable {
         var evaluated: [(digest: SHA1, bytes: Int)] = []
         var evaluatedBytes = 0
         var bytes = 0
+        /// The part of `bytes` that is never dropped.
+        var loadedBytes = 0
         var evictedCount = 0
 
         mutating func dropOlderHalf() {
@@ -57,12 +59,11 @@ package final class ScriptCache: Sendable {
         let evaluatedBytesMax = min(Self.evaluatedBytesMax, max(1 << 20, memory / 32))
         let bytes = script.source.text.count + 256
         let fits = contents.withLock { contents in
-            if contents.scripts[digest] != nil {
-                if isLoaded { contents.scripts[digest]?.isLoaded = true }
-                return true
-            }
+            let known = contents.scripts[digest]
+            if let known, known.isLoaded || !isLoaded { return true }
             if isLoaded {
-                guard contents.bytes + bytes <= bytesMax else { return false }
+                guard contents.loadedBytes + bytes <= bytesMax else { return false }
+                contents.loadedBytes += bytes
             } else {
                 if contents.evaluated.count >= Self.evaluatedMax
                     || contents.evaluatedBytes > evaluatedBytesMax
@@ -73,8 +74,8 @@ package final class ScriptCache: Sendable {
                 contents.evaluated.append((digest, bytes))
                 contents.evaluatedBytes += bytes
             }
-            contents.scripts[digest] = (script, isLoaded)
-            contents.bytes += bytes
+            contents.scripts[digest] = (known?.script ?? script, isLoaded)
+            if known == nil { contents.bytes += bytes }
             return true
         }
         if !fits {

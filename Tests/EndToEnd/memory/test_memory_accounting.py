@@ -122,6 +122,15 @@ def test_scripts_do_not_push_out_the_cache(start):
         assert client.ask("DBSIZE") == 101
 
 
+def test_scripts_that_are_evaluated_first_are_loaded_only_up_to_the_limit(start):
+    server = start({"maxmemory": "32mb", "maxmemory-policy": "allkeys-lru"})
+    with server.connect(timeout=60) as client:
+        texts = [f"return #'{name}'" for name in _names("both", 60, 100_000)]
+        replies = [client.pipeline([("EVAL", text, 0), ("SCRIPT", "LOAD", text)])[1] for text in texts]
+        assert replies[20].startswith(b"$40") and replies[-1].startswith(b"-OOM the script cache holds 4 MiB")
+        assert client.command("SCRIPT", "LOAD", texts[0]) == replies[0]
+
+
 def test_slow_subscribers_are_evicted_and_the_publisher_is_not(start, cores):
     server = start({"maxmemory-clients": "8mb"}, cores=cores)
     with ExitStack() as stack:
