@@ -34,7 +34,12 @@ package final class WaitingKeys<Request> {
     private(set) var length: Int?
     private let form: Form
     private let lookup: Lookup
+    /// Until `length` is known: how many elements of the reply have been read, where they end, and the misses among them.
+    private var scanned = (count: 0, end: 0)
+    private var misses: [(element: Int, range: Range<Int>)] = []
     private var missing: [Missing] = []
+    /// The index of the first of `missing` that is neither settled nor leased.
+    private var firstOpen = 0
     /// The nulls in the reply, each with its index in `missing`.
     private var nulls: [(range: Range<Int>, index: Int)] = []
     private var awaited: (index: Int, deadline: Int64)?
@@ -46,18 +51,19 @@ package final class WaitingKeys<Request> {
         (self.keyCount, self.form, self.lookup) = (keyCount, form, lookup)
     }
 
-    private var nextIndex: Int? { awaited?.index ?? missing.firstIndex { !$0.isSettled && $0.token == nil } }
+    private var nextIndex: Int? { awaited?.index ?? (firstOpen < missing.count ? firstOpen : nil) }
     package var isAnswered: Bool { length != nil && nextIndex == nil }
     var nextRepeat: (request: Request, deadline: Int64)? {
         nextIndex.map { (missing[$0].request, awaited?.deadline ?? 0) }
     }
 
-    /// Looks for the reply at the front of these bytes.
+    /// Looks for the reply at the front of these bytes, which begin with those of the last call.
     package func open(_ output: RawSpan) {
         guard length == nil, case .element(let first) = ReplyElement.read(output, at: 0) else { return }
-        var end = form == .array ? first.end : 0
-        var misses: [(element: Int, range: Range<Int>)] = []
-        for index in 0..<(form == .array ? min(first.parts, keyCount) : keyCount) {
+        // An array is written in one piece, and separate replies one by one.
+        if form == .array { (scanned, misses) = ((0, first.end), []) }
+        var end = scanned.end
+        for index in scanned.count..<(form == .array ? min(first.parts, keyCount) : keyCount) {
             guard end < output.byteCount, case .element(let element) = ReplyElement.read(output, at: end)
             else {
                 return
@@ -68,9 +74,10 @@ package final class WaitingKeys<Request> {
                 misses.append((index, end..<element.end))
             }
             end = element.end
+            scanned = (index + 1, end)
         }
         var found: [[UInt8]: (request: Request, ranges: [Range<Int>])] = [:]
-        for (element, range) in misses {
+        for (element, range) in exchange(&misses, with: []) {
             if let (key, request) = lookup(element) {
                 found[key, default: (request, [])].ranges.append(range)
             }
@@ -89,6 +96,11 @@ package final class WaitingKeys<Request> {
         releasing leases: inout [(request: Request, token: Int64)]
     ) -> Bool {
         guard let index = nextIndex else { return true }
+        defer {
+            while firstOpen < missing.count, missing[firstOpen].isSettled || missing[firstOpen].token != nil {
+                firstOpen += 1
+            }
+        }
         let wasWaiting = awaited.take() != nil
         guard let report = MissReport(reply) else {
             // An error, such as for another type or a slot that has moved, leaves the null.
@@ -114,7 +126,7 @@ package final class WaitingKeys<Request> {
         for held in missing.indices {
             if let token = missing[held].token.take() { leases.append((missing[held].request, token)) }
         }
-        (hasWaited, awaited) = (true, (index, arrival + report.waitMillis))
+        (hasWaited, awaited, firstOpen) = (true, (index, arrival + report.waitMillis), 0)
         return false
     }
 
