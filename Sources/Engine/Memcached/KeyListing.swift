@@ -10,6 +10,7 @@ package struct KeyListing: Sendable {
     package static let end = "END\r\n"
 
     package let format: Format
+    /// `Int.max` throughout if there is no limit.
     package private(set) var keysLeft: Int
     /// 0 before the first page and after the last.
     package private(set) var cursor: UInt64 = 0
@@ -25,8 +26,9 @@ package struct KeyListing: Sendable {
 
     package var pageRequest: [String] { ["MCSTATS", format.rawValue, "\(keysLeft)", "\(cursor)"] }
 
-    package mutating func advance(over lines: some Sequence<UInt8>, to next: UInt64) {
-        (keysLeft, cursor) = (keysLeft - lines.count { $0 == UInt8(ascii: "\n") }, next)
+    package mutating func advance(over lines: [UInt8], to next: UInt64) {
+        cursor = next
+        if keysLeft != .max { keysLeft -= lines.count { $0 == UInt8(ascii: "\n") } }
     }
 
     /// Takes the reply to `pageRequest`, and returns its lines. Nil if it is no page.
@@ -34,8 +36,9 @@ package struct KeyListing: Sendable {
         guard let end = page.firstIndex(of: UInt8(ascii: "\n")),
             let next = UInt64(String(decoding: page[..<end], as: UTF8.self))
         else { return nil }
-        advance(over: page[(end + 1)...], to: next)
-        return Array(page[(end + 1)...])
+        let lines = Array(page[(end + 1)...])
+        advance(over: lines, to: next)
+        return lines
     }
 
     /// Whether a reply is a page, which more replies follow.
