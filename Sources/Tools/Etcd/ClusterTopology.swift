@@ -1,5 +1,5 @@
 // A cluster's nodes and slots as an outside observer sees them. A plain value: the proxy routes by it, and its
-// JSON form is what etcd holds (docs/etcd.md).
+// JSON form is what etcd holds (docs/formats.md).
 
 import Wire
 

@@ -105,23 +105,27 @@ struct ClusterTotals {
 /// The totals that a thread has last gathered for a plain INFO of one user.
 ///
 /// Some clients send INFO for every page view, only to read the version. Asking every core of every primary for each would cost more
-/// than the pages do, so beyond a burst the totals are gathered once for each tick.
+/// than the pages do, so beyond a burst the totals are reused while they are young.
 struct RecentTotals {
     private static let burst = 20
+    private static let ageNanosMax: UInt64 = 50_000_000
 
     private var totals: ClusterTotals?
+    private var askedAt = Instant.past
     private var credit = Self.burst
     private var creditedAt = Instant.past
 
     /// Nil if they are to be gathered.
     mutating func reuse(at now: Instant) -> ClusterTotals? {
-        if case let ticks = now.nanoseconds(since: creditedAt) / 50_000_000, ticks > 0 {
+        if case let ticks = now.nanoseconds(since: creditedAt) / Self.ageNanosMax, ticks > 0 {
             (credit, creditedAt) = (min(Self.burst, credit + Int(clamping: ticks)), now)
         }
-        guard credit > 0 else { return totals }
+        guard credit > 0 else { return now.nanoseconds(since: askedAt) <= Self.ageNanosMax ? totals : nil }
         credit -= 1
         return nil
     }
 
-    mutating func keep(_ new: ClusterTotals) { totals = new }
+    mutating func keep(_ new: ClusterTotals, askedAt instant: Instant) {
+        if instant >= askedAt { (totals, askedAt) = (new, instant) }
+    }
 }

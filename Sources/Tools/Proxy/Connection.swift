@@ -15,6 +15,8 @@ class Connection {
     final var wantsInput = true
     final var isReceiving = false
     final var closesWhenSent = false
+    /// `sendEnded` is to be called.
+    final var awaitsSend = false
     /// The peer reads no more, so `output` is dropped.
     final var discardsOutput = false
     final var isClosed = false
@@ -27,6 +29,9 @@ class Connection {
     }
 
     func received(_ bytes: RawSpan, _ router: Router) { input.append(bytes) }
+
+    /// A send has succeeded or failed while `awaitsSend` was set.
+    func sendEnded(_ router: Router) {}
 
     func peerClosed(_ router: Router) { failed("connection closed", router) }
 
@@ -46,6 +51,11 @@ struct RequestQueue {
     var isEmpty: Bool { count == 0 }
     var first: Request? { isEmpty ? nil : items[head] }
     var all: [Request] { items[head...].compactMap { $0 } }
+
+    func first(where isWanted: (Request) -> Bool) -> Request? {
+        for case let request? in items[head...] where isWanted(request) { return request }
+        return nil
+    }
 
     mutating func append(_ request: Request) { items.append(request) }
 

@@ -23,8 +23,7 @@ final class Router {
     var logins: [Credentials: Login] = [:]
     var loginCount = 0
     let scripts: KnownScripts
-    /// These two are as in `Login`, for the proxy's own credentials.
-    var loadsScripts = false
+    /// As in `Login`, for the proxy's own credentials.
     var recentTotals = RecentTotals()
     /// Requests that wait for another attempt. Bounded by the clients' pipelines.
     var held: [Request] = []
@@ -36,6 +35,8 @@ final class Router {
     var memory: MemoryUse
     /// At most one per replica.
     var replicaHealth: [NodeAddress: ReplicaHealth] = [:]
+    /// By node ID: until when it gets no question that another node can answer.
+    var silentUntil: [String: Instant] = [:]
     /// Nil without `--hot-keys`.
     let hotCopies: HotCopies?
     /// Nil without `--miss-after-ms`.

@@ -1,4 +1,3 @@
-import Hooks
 import Reactor
 import Wire
 
@@ -8,6 +7,8 @@ final class Backend: Connection {
         case shared
         /// Shared, for reads alone. A node holds the reply to a write for its disk, its replicas or a pause, and so all replies behind it.
         case reads
+        /// Shared, for requests that run scripts.
+        case scripts
         /// Shared, after READONLY.
         case replicaReads
         case watch, subscriber
@@ -31,6 +32,8 @@ final class Backend: Connection {
         let purpose: Purpose
         let clientID: Int?
         let loginID: Int?
+        /// Tells an endpoint's connections for scripts apart.
+        let lane: Int
     }
 
     static let connectNanosMax: UInt64 = 3_000_000_000
@@ -54,10 +57,6 @@ final class Backend: Connection {
     /// How the next script is sent, and the leading replies to the first request if that is a script.
     var scriptForm = ScriptForm.askForMarks
     var scriptReplies: [[UInt8]] = []
-    /// What it has sent by SCRIPT LOAD in an epoch of the `ScriptTexts`.
-    var loadedScripts = (epoch: 0, digests: Set<SHA1>())
-    /// The scripts that the proxy loads with its own login for this connection's user, and whether that has ended.
-    var preloads: [SHA1: Bool] = [:]
     /// Unanswered requests. None is written before the handshake has succeeded.
     var requests = RequestQueue()
     var requestBytes = 0
@@ -102,7 +101,7 @@ final class Backend: Connection {
     /// `HELLO SHARED` tells a node that a proxy sends clients' commands here: a reply above its limits does not close the
     /// connection, and a script without keys may not take the node's keys for the whole keyspace. Redis refuses it.
     var saysShared: Bool {
-        [.shared, .reads, .replicaReads, .watch, .isolated, .tracking].contains(key.purpose)
+        [.shared, .reads, .scripts, .replicaReads, .watch, .isolated, .tracking].contains(key.purpose)
     }
     var awaitsSharedReply: Bool { saysShared && handshakeReplies == (key.purpose == .tracking ? 2 : 1) }
     var isReady: Bool { handshakeReplies == 0 }
@@ -123,9 +122,8 @@ final class Backend: Connection {
 
     /// How many replies to what `write` wrote come before the one that counts.
     func leadingReplies(of request: Request) -> Int {
-        let state = request.state
-        return state.loadReplies + state.leadingReplies + (state.isAsking ? 1 : 0)
-            + (state.kind == .firstWatch ? 1 : 0)
+        request.state.leadingReplies + (request.state.isAsking ? 1 : 0)
+            + (request.state.kind == .firstWatch ? 1 : 0)
     }
 
     /// Stops counting the unfinished reply for its client.

@@ -4,14 +4,19 @@ import Wire
 
 // Sends requests to nodes and matches the replies.
 extension Router {
+    static let refusedPrefix = "ERR the proxy was refused by "
+    /// An endpoint's shared connections: for writes, reads and reads of a replica, and then the lanes for scripts.
+    private static var sharedCount: Int { 3 + scriptLanesMax }
+
     func dispatch(_ request: Request) {
         (request.state.isAsking, request.state.goesBare) = (false, false)
         if let details = request.detailsIfAny {
-            details.awaitedBackend = nil
+            (details.awaitedBackend, details.hasItsScripts) = (nil, false)
             if let backend = details.backend { return send(request, over: backend) }
             if let node = details.node { return dispatch(request, toSuccessorOf: node) }
             if let step = details.scan { return beginAttempt(at: step, request) }
         }
+        if request.state.destination != .slotOwner { chooseShard(for: request) }
         guard let owner = map.owner(of: request.state.slot) else {
             return hold(request, "no node serves slot \(request.state.slot.rawValue)")
         }
@@ -59,27 +64,45 @@ extension Router {
                 over: backend(
                     endpoint, purpose == .subscriber ? .v2 : state.version, purpose, login, owner: client))
         }
+        if state.scriptUse != nil, !state.prefersReplica {
+            return send(script: request, to: endpoint, as: login)
+        }
         let isApart = state.isRepeatable && !state.goesWithWrites
         let (purpose, lane): (Backend.Purpose, Int) =
             state.prefersReplica ? (.replicaReads, 2) : isApart ? (.reads, 1) : (.shared, 0)
-        let place = (endpoint * 3 + lane) * 2 + (state.version == .v2 ? 0 : 1)
-        if let login { return send(request, to: endpoint, purpose, place: place, as: login) }
-        while backendCache.count <= place { backendCache.append(nil) }
-        if let cached = backendCache[place], !cached.isClosed { return send(request, over: cached) }
-        let shared = backend(endpoint, state.version, purpose, nil, owner: nil)
-        backendCache[place] = shared
-        send(request, over: shared)
+        let place = (endpoint * Self.sharedCount + lane) * 2 + (state.version == .v2 ? 0 : 1)
+        send(request, over: sharedBackend(endpoint, state.version, purpose, login, place: place))
     }
 
     @inline(never)
-    private func send(
-        _ request: Request, to endpoint: Int, _ purpose: Backend.Purpose, place: Int, as login: Login
-    ) {
-        while login.backendCache.count <= place { login.backendCache.append(nil) }
-        if let cached = login.backendCache[place], !cached.isClosed { return send(request, over: cached) }
-        let shared = backend(endpoint, request.state.version, purpose, login, owner: nil)
-        if login.clientCount > 0 { login.backendCache[place] = shared }
-        send(request, over: shared)
+    private func send(script request: Request, to endpoint: Int, as login: Login?) {
+        let version = request.state.version
+        let backend = scriptLane(for: request) { lane in
+            let place = (endpoint * Self.sharedCount + 3 + lane) * 2 + (version == .v2 ? 0 : 1)
+            return sharedBackend(endpoint, version, .scripts, login, lane: lane, place: place)
+        }
+        request.state.scriptLane = UInt8(backend.key.lane)
+        send(request, over: backend)
+    }
+
+    /// - Parameter place: An index into the `backendCache` of the login or of the router.
+    @inline(__always)
+    private func sharedBackend(
+        _ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, _ login: Login?, lane: Int = 0,
+        place: Int
+    ) -> Backend {
+        if let login {
+            while login.backendCache.count <= place { login.backendCache.append(nil) }
+            if let cached = login.backendCache[place], !cached.isClosed { return cached }
+            let shared = backend(endpoint, version, purpose, login, owner: nil, lane: lane)
+            if login.clientCount > 0 { login.backendCache[place] = shared }
+            return shared
+        }
+        while backendCache.count <= place { backendCache.append(nil) }
+        if let cached = backendCache[place], !cached.isClosed { return cached }
+        let shared = backend(endpoint, version, purpose, nil, owner: nil, lane: lane)
+        backendCache[place] = shared
+        return shared
     }
 
     func send(_ request: Request, over backend: Backend) {
@@ -87,24 +110,21 @@ extension Router {
             request.details.awaitedBackend = backend
             return hold(request, "\(backend.endpoint) is overloaded")
         }
-        if request.state.scriptUse != nil, awaitsPreload(request, over: backend) {
-            return hold(request, "a script is being loaded")
-        }
+        if request.state.scriptUse != nil, checksScripts(of: request, on: backend) { return }
         if backend.requests.isEmpty { backend.lastProgress = now }
         backend.requests.append(request)
         backend.requestBytes += request.command.count
-        if backend.isReady { write(request, to: backend) } else { request.state.bufferedAt = .max }
+        if backend.isReady { backend.write(request) } else { request.state.bufferedAt = .max }
         schedule(backend)
     }
 
     func backend(
-        _ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, _ login: Login?, owner: Client?
-    )
-        -> Backend
-    {
+        _ endpoint: Int, _ version: RESPVersion, _ purpose: Backend.Purpose, _ login: Login?, owner: Client?,
+        lane: Int = 0
+    ) -> Backend {
         let key = Backend.Key(
             endpoint: map.endpoints[endpoint], version: version, purpose: purpose, clientID: owner?.id,
-            loginID: login?.id)
+            loginID: login?.id, lane: lane)
         if let open = backends[key] { return open }
         let backend = Backend(key, credentials: login?.credentials ?? ownCredentials)
         backend.login = login
@@ -145,7 +165,7 @@ extension Router {
         if backend.isReady { backend.requests.first?.state.brokenConnections += 1 }
         for request in exchange(&backend.requests, with: RequestQueue()).all {
             if isFinal {
-                fail(request, "ERR the proxy was refused by \(problem)")
+                fail(request, Self.refusedPrefix + problem)
             } else if request.state.isRepeatable || request.state.bufferedAt >= backend.sendCount {
                 hold(request, problem)
             } else {
@@ -251,7 +271,7 @@ extension Router {
         if backend.servesTracking { finishTrackingHandshake(of: backend) }
         backend.greeting = nil
         withdrawDroppedWrites(from: backend)
-        for request in backend.requests.all { write(request, to: backend) }
+        for request in backend.requests.all { backend.write(request) }
         schedule(backend)
     }
 
@@ -264,9 +284,6 @@ extension Router {
         guard let request = backend.requests.first else { return close(backend, because: "unexpected reply") }
         if backend.skippedReplies < backend.leadingReplies(of: request) {
             backend.skippedReplies += 1
-            if backend.skippedReplies <= request.state.loadReplies {
-                return receiveLoadReply(error: error, from: backend)
-            }
             backend.skippedError = backend.skippedError ?? error
             if request.state.scriptForm != nil { backend.scriptReplies.append(reply.copied()) }
             return
@@ -284,11 +301,15 @@ extension Router {
         if request.state.kind == .permission, let skippedError, skippedError.hasPrefix("NOPERM") {
             return fail(request, skippedError)
         }
+        if request.detailsIfAny?.takesReply != nil { return complete(request, bytes: reply) }
         if let error {
             // A transaction is aborted by the refusal of a queued command, which the client has not seen.
             let cause = error.hasPrefix("EXECABORT") ? skippedError : nil
             if retry(request, after: cause ?? error, from: backend) { return }
             if let cause { return fail(request, Self.abortPrefix + cause) }
+            takeRefusal(error, of: request)
+        } else if let use = request.state.scriptUse {
+            keepScripts(of: use, executedWith: reply)
         } else if request.state.checksEpoch, isNewerThanMap(reply) {
             return hold(request, "its topology is older than that of \(backend.endpoint)")
         } else if request.detailsIfAny != nil,
@@ -301,5 +322,17 @@ extension Router {
             request.client?.subscriptions[subscription]?.append(backend)
         }
         complete(request, bytes: reply)
+    }
+
+    /// A WATCH or subscription that a node refuses leaves the client's session as it was. Any other failure of one leaves it in doubt.
+    private func takeRefusal(_ error: String, of request: Request) {
+        switch request.state.kind {
+        case .firstWatch:
+            request.client?.watch = nil
+            request.state.kind = .plain
+        case .laterWatch: request.state.kind = .plain
+        case .subscribe where error.hasPrefix("NOPERM"): request.state.kind = .plain
+        default: break
+        }
     }
 }

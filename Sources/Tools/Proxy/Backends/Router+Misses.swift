@@ -46,7 +46,7 @@ final class Misses {
 
 // Answers requests that have a `Request.Fallback` without their node.
 extension Router {
-    /// How long INFO waits for a primary.
+    /// How long a request that can do without a primary waits for it.
     private static let omitAfterNanos: UInt64 = 2_000_000_000
 
     /// For a read. After WATCH, a false miss could decide what the transaction writes.
@@ -61,6 +61,9 @@ extension Router {
         switch request.state.fallback {
         case .wait: return nil
         case .omit: return waited >= Self.omitAfterNanos ? [] : nil
+        case .omitBesideOthers:
+            guard request.state.retries > 0 || waited >= Self.omitAfterNanos else { return nil }
+            return request.details.parent?.details.parts.contains { $0.state.isDone } == true ? [] : nil
         case .miss:
             guard let misses, waited >= misses.afterNanos else { return nil }
             let reply = misses.reply(to: request)
@@ -83,15 +86,18 @@ extension Router {
     }
 
     /// Every tick, for a connection with requests. While the node is silent, those that have waited long enough are
-    /// answered, and placeholders take their replies.
+    /// answered or sent to another node, and placeholders take their replies.
     func abandonOverdueRequests(on backend: Backend) {
         let silence = now.nanoseconds(since: backend.lastProgress)
         guard !backend.isReady || silence >= min(misses?.afterNanos ?? .max, Self.omitAfterNanos) else {
             return
         }
-        var overdue: [(request: Request, reply: [UInt8])] = []
+        var overdue: [(request: Request, reply: [UInt8]?)] = []
         backend.requests.replaceEach { request in
-            guard let reply = fallbackReply(for: request) else { return request }
+            let reply = fallbackReply(for: request)
+            guard reply != nil || silence >= Self.omitAfterNanos && mayLeaveSilentNode(request) else {
+                return request
+            }
             overdue.append((request, reply))
             let placeholder = Request()
             placeholder.state = request.state
@@ -100,6 +106,12 @@ extension Router {
             return placeholder
         }
         if !overdue.isEmpty { context.wantsRefresh.store(true, ordering: .relaxed) }
-        for (request, reply) in overdue { complete(request, withFallback: reply) }
+        for (request, reply) in overdue {
+            if let reply {
+                complete(request, withFallback: reply)
+            } else {
+                leaveSilentNode(request, at: backend)
+            }
+        }
     }
 }

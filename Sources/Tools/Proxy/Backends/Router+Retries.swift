@@ -32,6 +32,10 @@ extension Router {
         case "READONLY" where request.state.isRepeatable && error.hasPrefix("READONLY region "): return false
         case "TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY":
             hold(request, "\(backend.endpoint): \(error)")
+        case "BUSY"
+        where request.state.destination == .anyPrimary && request.state.retries + 1 < map.liveShards.count
+            || isBehindOwnScript(request):
+            hold(request, "\(backend.endpoint): \(error)")
         case "UNBLOCKED" where error.hasSuffix("replica"): hold(request, "\(backend.endpoint): \(error)")
         case "ERR" where words.contains("replica") && words.dropFirst().first?.hasPrefix("WAIT") == true:
             hold(request, "\(backend.endpoint): \(error)")
@@ -71,25 +75,15 @@ extension Router {
 
     func hold(_ request: Request, _ problem: String) {
         guard request.client != nil else { return }
-        if request.state.fallback == .omit { return complete(request) { _ in } }
+        if request.state.fallback == .omit || request.detailsIfAny?.takesReply != nil {
+            return complete(request) { _ in }
+        }
         context.wantsRefresh.store(true, ordering: .relaxed)
         let wasForReplica = request.state.prefersReplica
         guard prepareRetry(of: request) else { return }
-        if wasForReplica || request.state.suitsAnyNode && moveToNextPrimary(request) {
-            return dispatch(request)
-        }
+        if wasForReplica || passOverShard(request) { return dispatch(request) }
         request.details.problem = problem
         held.append(request)
-    }
-
-    /// Returns whether that one may be asked at once. After a round of all primaries the request waits like any other.
-    private func moveToNextPrimary(_ request: Request) -> Bool {
-        let slots = map.primaries.filter { !$0.failed }.compactMap(\.slots.first?.lowerBound).sorted()
-        guard let next = slots.first(where: { $0 > request.state.slot.rawValue }) ?? slots.first else {
-            return false
-        }
-        request.state.slot = Slot(UInt16(next))
-        return request.state.retries < slots.count
     }
 
     /// Returns false, having answered the request, if it is bound to the connection that it was sent on.
@@ -100,6 +94,7 @@ extension Router {
         case .plain, .login, .permission, .firstWatch, .subscribe:
             request.state.retries += 1
             (request.state.prefersReplica, request.state.goesBare) = (false, false)
+            request.detailsIfAny?.hasItsScripts = false
             return true
         }
         return false

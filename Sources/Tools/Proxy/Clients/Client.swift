@@ -1,4 +1,3 @@
-import Commands
 import Memcached
 import Reactor
 import Wire
@@ -77,8 +76,10 @@ final class Client: Connection {
     var dropsReply = false
     /// It has asked for another database than 0, and may believe that it is there.
     var hasRefusedSelect = false
-    /// EVAL or EVAL_RO, whichever it has last sent.
-    var sendsTextBy: CommandID?
+    /// A pending request may have the text of a script.
+    var mayAwaitScripts = false
+    /// When the last of its scripts was answered.
+    var scriptEndedAt = Instant.past
     var transaction: Transaction?
     var watch: Watch?
     var tracking: Tracking?
@@ -91,6 +92,8 @@ final class Client: Connection {
     /// Each subscription with the connections that carry it.
     var subscriptions: [Subscription: [Backend]] = [:]
     var shardSubscriptionCount = 0
+    /// Those of `subscriptions` that are not confirmed yet, and whether one of them has had a message.
+    var newSubscriptions: (all: Set<Subscription>, hasMessage: Bool)?
     var ownBackends: [Backend] = []
 
     /// Requests whose replies have not been written yet.
@@ -258,6 +261,11 @@ final class Client: Connection {
     }
 
     override func received(_ bytes: RawSpan, _ router: Router) { router.receive(bytes, from: self) }
+
+    override func sendEnded(_ router: Router) {
+        awaitsSend = false
+        router.resumeLater(self)
+    }
 
     override func peerClosed(_ router: Router) {
         router.noteDeparture(of: self)

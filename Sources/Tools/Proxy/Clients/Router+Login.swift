@@ -16,8 +16,8 @@ final class Login {
     let id: Int
     let credentials: Credentials
     var clientCount = 0
-    /// A node has taken SCRIPT LOAD from this user.
-    var loadsScripts = false
+    /// A node has refused this user a SCRIPT command that the proxy needed, so the next is first tried with the proxy's own login.
+    var prefersOwnLogin = false
     var recentTotals = RecentTotals()
     /// As `Router.backendCache`.
     var backendCache: [Backend?] = []
@@ -60,7 +60,7 @@ extension Router {
         if let login, isAcceptedLocally(login) != nil { return false }
         let request = makeRequest(for: client)
         request.state.kind = login == nil ? .permission : .login
-        request.state.isRepeatable = true
+        (request.state.isRepeatable, request.state.destination) = (true, .anyPrimary)
         if let login {
             // AUTH without a name fails if the default user has no password, so that a guess does not pass as a login.
             let name = login.user == Credentials.defaultUser ? [] : [login.user]

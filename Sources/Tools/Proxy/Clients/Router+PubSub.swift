@@ -51,17 +51,55 @@ extension Router {
         }
         var named = words.dropFirst().map { Subscription(kind: kind, name: $0) }
         if named.isEmpty { named = client.subscriptions.keys.filter { $0.kind == kind } }
-        if named.isEmpty { start([], confirmation(spec, kind, nil, client), nil, of: client) }
+        if named.isEmpty { start([], .fixed(confirmation(spec, kind, nil, client)), nil, of: client) }
+        if isAdding {
+            subscribe(to: named, spec, name: words[0], of: client)
+            return true
+        }
         for subscription in named where !client.isClosed {
-            let parts = isAdding ? add(subscription, to: client) : remove(subscription, from: client)
-            for part in parts {
-                part.command.append(words: [words[0], subscription.name])
-                part.details.subscription = subscription
-                part.state.isRepeatable = true
-            }
-            start(parts, confirmation(spec, kind, subscription.name, client), .everything, of: client)
+            let parts = remove(subscription, from: client)
+            for part in parts { prepare(part, words[0], subscription) }
+            let reply = confirmation(spec, kind, subscription.name, client)
+            start(parts, .fixed(reply), .everything, of: client)
         }
         return true
+    }
+
+    private func prepare(_ part: Request, _ command: [UInt8], _ subscription: Subscription) {
+        part.command.append(words: [command, subscription.name])
+        part.details.subscription = subscription
+        part.state.isRepeatable = true
+    }
+
+    /// As on one server, the client gets all of these subscriptions, or none and one error.
+    private func subscribe(to named: [Subscription], _ spec: CommandSpec, name: [UInt8], of client: Client) {
+        var (parts, confirmations) = ([Request](), [UInt8]())
+        for subscription in named {
+            for part in add(subscription, to: client) {
+                prepare(part, name, subscription)
+                parts.append(part)
+            }
+            confirmations += confirmation(spec, subscription.kind, subscription.name, client)
+        }
+        client.newSubscriptions = (Set(parts.compactMap(\.details.subscription)), false)
+        let confirmed = ReplyMerge.fixed(confirmations)
+        let merge = ReplyMerge.custom { [self] replies, out in
+            if let new = client.newSubscriptions.take(), replies.contains(where: ReplyMerge.isError) {
+                for subscription in new.all { withdraw(subscription, from: client) }
+                // The message follows the error, and the client would take it for a reply.
+                if new.hasMessage { client.isQuitting = true }
+            }
+            return confirmed.write(replies, into: &out)
+        }
+        start(parts, merge, .everything, of: client)
+    }
+
+    private func withdraw(_ subscription: Subscription, from client: Client) {
+        for part in remove(subscription, from: client) {
+            prepare(part, Array("\(subscription.kind.rawValue)unsubscribe".utf8), subscription)
+            part.client = nil
+            dispatch(part)
+        }
     }
 
     private func add(_ subscription: Subscription, to client: Client) -> [Request] {
@@ -69,12 +107,15 @@ extension Router {
         client.subscriptions[subscription] = []
         if subscription.kind == .shard { client.shardSubscriptionCount += 1 }
         let name = subscription.name
-        let slot = subscription.kind == .shard ? Slot.of(key: name.span.raw) : Slot(0)
         let nodes: [ClusterTopology.Member?] = subscription.isNotification ? map.primaries : [nil]
         return nodes.map { node in
             let part = makeRequest(for: client)
             part.state.kind = .subscribe
-            part.state.slot = slot
+            if subscription.kind == .shard {
+                part.state.slot = Slot.of(key: name.span.raw)
+            } else if node == nil {
+                part.state.destination = .firstShard
+            }
             part.details.node = node
             return part
         }
@@ -93,14 +134,14 @@ extension Router {
 
     private func confirmation(
         _ spec: CommandSpec, _ kind: Subscription.Kind, _ name: [UInt8]?, _ client: Client
-    ) -> ReplyMerge {
+    ) -> [UInt8] {
         var out = ReplyWriter(version: client.version)
         if client.version == .v2 { out.array(3) } else { out.push(3) }
         out.bulk(spec.name)
         if let name { out.bulk(bytes: name) } else { out.null() }
         let sharded = client.shardSubscriptionCount
         out.integer(kind == .shard ? sharded : client.subscriptions.count - sharded)
-        return .fixed(out.buffer.array)
+        return out.buffer.array
     }
 
     /// Handles a frame on a subscriber's connection. Returns false if it is the reply to a request.
@@ -118,8 +159,10 @@ extension Router {
         }
         guard type.hasSuffix("message"), let kind = Subscription.Kind(rawValue: String(type.dropLast(7)))
         else { return false }
-        guard client.subscriptions[Subscription(kind: kind, name: name)] != nil, !client.isQuitting else {
-            return true
+        let subscription = Subscription(kind: kind, name: name)
+        guard client.subscriptions[subscription] != nil, !client.isQuitting else { return true }
+        if client.newSubscriptions?.all.contains(subscription) == true {
+            client.newSubscriptions?.hasMessage = true
         }
         answer(client) { out in
             out.buffer.append(UInt8(ascii: out.version == .v2 ? "*" : ">"))

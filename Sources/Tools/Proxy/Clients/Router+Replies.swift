@@ -28,12 +28,9 @@ extension Router {
     /// Ends a request, which the caller must not use again.
     func complete(_ request: Request, bytes: RawSpan) {
         let whole = request.detailsIfAny?.parent.take()
-        if request.detailsIfAny?.asksForPrefixes == true { return receivePrefixes(bytes) }
-        if let (backend, digest) = request.detailsIfAny?.preload.take() {
-            return backend.preloads[digest] = true
-        }
-        if let use = request.state.scriptUse { review(bytes, of: use) }
+        if let takeReply = request.detailsIfAny?.takesReply.take() { return takeReply(bytes.copied()) }
         guard let client = request.client, !client.isClosed else { return }
+        if request.state.scriptUse != nil { client.scriptEndedAt = now }
         if let waits = request.detailsIfAny?.readWaits {
             return receive(bytes, to: request, for: waits, of: client)
         }

@@ -45,7 +45,7 @@ extension Router {
                 options.password == nil, options.readsFromReplicas
             )
             client.dropsReply = client.replyMode == .skipsNext
-            (client.replyMode, client.hasRefusedSelect, client.sendsTextBy) = (.on, false, nil)
+            (client.replyMode, client.hasRefusedSelect) = (.on, false)
             setLogin(nil, of: client)
             updateRecord(of: client)
             out.simple("RESET")
@@ -101,8 +101,10 @@ extension Router {
         if words.count == 2 { out.bulk(bytes: words[1]) } else { out.pong() }
     }
 
+    private static func isName(_ name: [UInt8]) -> Bool { name.allSatisfy { (33...126).contains($0) } }
+
     private func rename(_ client: Client, to name: [UInt8]) -> Bool {
-        guard name.allSatisfy({ (33...126).contains($0) }) else { return false }
+        guard Self.isName(name) else { return false }
         client.name = name
         updateRecord(of: client)
         return true
@@ -137,6 +139,7 @@ extension Router {
             if option == "auth", rest.count >= 2 {
                 rest.removeFirst(2)
             } else if option == "setname", let given = rest.popFirst() {
+                guard Self.isName(given) else { return out.error(Self.badName) }
                 name = given
             } else {
                 return out.error("ERR Syntax error in HELLO option")
@@ -148,7 +151,8 @@ extension Router {
         guard client.isAuthenticated else {
             return out.error("NOAUTH HELLO needs its AUTH option or an earlier AUTH")
         }
-        guard rename(client, to: name) else { return out.error(Self.badName) }
+        client.name = name
+        updateRecord(of: client)
         // The watching connection would answer EXEC in the old protocol.
         if version != client.version { client.watch?.isBroken = true }
         client.version = version

@@ -1,5 +1,4 @@
 import Commands
-import Hooks
 import Wire
 
 /// Commands between MULTI and EXEC. They are sent in one piece at EXEC, so they can share a connection.
@@ -12,10 +11,7 @@ final class Transaction {
     var isAborted = false
     /// It has a command without keys, such as PUBLISH, which must follow the client's earlier writes.
     var hasKeylessCommand = false
-    /// The scripts that it calls by digest, each once. Bounded like `commands`.
-    var digests: Set<SHA1> = []
-
-    var scriptUse: ScriptUse? { digests.isEmpty ? nil : .callsAll(Array(digests)) }
+    var runsScripts = false
 }
 
 /// WATCH is state of a node's connection, so it needs one that the client has to itself.
@@ -44,14 +40,8 @@ extension Router {
             }
             transaction.isSplit = true
         }
-        if !transaction.isAborted, !spec.id.runsScript {
-            transaction.commands.append(command: arguments)
-        } else if !transaction.isAborted,
-            case .calls(let digest) = append(
-                script: arguments, spec.id, to: &transaction.commands, of: client)
-        {
-            transaction.digests.insert(digest)
-        }
+        if !transaction.isAborted { transaction.commands.append(command: arguments) }
+        if spec.id.runsScript { transaction.runsScripts = true }
         transaction.count += 1
         guard transaction.commands.count <= options.clientBytesMax else {
             return refuse(client, "ERR the transaction exceeds the proxy's --client-buffer-mb")
@@ -104,10 +94,11 @@ extension Router {
         }
         if transaction.isSplit { return executeSplit(transaction, under: watch, of: client) }
         let request = makeRequest(for: client)
-        request.state.slot = transaction.slot ?? Slot(0)
-        (request.state.leadingReplies, request.state.scriptUse) = (
-            1 + transaction.count, transaction.scriptUse
-        )
+        if transaction.runsScripts {
+            request.state.scriptUse = scriptUse(of: transaction.commands, of: client)
+        }
+        request.aim(at: transaction.slot)
+        request.state.leadingReplies = 1 + transaction.count
         request.command.append(texts: ["MULTI"])
         request.command.append(contentsOf: transaction.commands)
         request.command.append(texts: ["EXEC"])

@@ -130,9 +130,10 @@ extension Router {
     func executeSplit(_ transaction: Transaction, under watch: Watch?, of client: Client) {
         let split = SplitTransaction()
         transaction.commands.forEachCommand { split.add($0, $1, slots($0, $1)) }
-        let stages = split.stages(watching: watch?.slot).map { $0.map { makePart(of: $0, for: client) } }
-        let use = transaction.scriptUse
-        for part in stages.joined() { part.state.scriptUse = use }
+        let stages = split.stages(watching: watch?.slot).map {
+            $0.map { makePart(of: $0, mayRunScripts: transaction.runsScripts, for: client) }
+        }
+        if transaction.runsScripts { shareScripts(among: Array(stages.joined())) }
         (split.running, split.waiting) = (stages[0], stages.dropFirst())
         let merge = ReplyMerge.custom { split.merge($0, into: &$1) }
         let whole = makeWhole(of: split.running, merge, for: client)
@@ -144,9 +145,13 @@ extension Router {
         send(watched, under: watch)
     }
 
-    private func makePart(of group: SplitTransaction.Group, for client: Client) -> Request {
+    private func makePart(of group: SplitTransaction.Group, mayRunScripts: Bool, for client: Client)
+        -> Request
+    {
         let part = makeRequest(for: client)
-        (part.state.slot, part.state.leadingReplies) = (group.slot ?? Slot(0), 1 + group.count)
+        if mayRunScripts { part.state.scriptUse = scriptUse(of: group.commands, of: client) }
+        part.aim(at: group.slot)
+        part.state.leadingReplies = 1 + group.count
         part.command.append(texts: ["MULTI"])
         part.command.append(contentsOf: group.commands)
         part.command.append(texts: ["EXEC"])

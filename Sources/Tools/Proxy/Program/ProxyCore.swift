@@ -149,6 +149,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             if router.memory.isCountDue { router.limitMemory() }
         case .sent:
             connection.sending.clear()
+            if connection.awaitsSend { connection.sendEnded(router) }
             if !connection.output.isEmpty || connection.closesWhenSent { router.schedule(connection) }
         case .connected:
             connection.isConnected = true
@@ -167,6 +168,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         case .receiveFailed: connection.broke(errorName(event.count), mayReceiveMore: false, router)
         case .sendFailed:
             connection.sending.clear(keeping: 0)
+            if connection.awaitsSend { connection.sendEnded(router) }
             let isReset = event.count == EPIPE || event.count == ECONNRESET
             connection.broke(errorName(event.count), mayReceiveMore: isReset, router)
         case .closed:
@@ -232,6 +234,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         }
         if connection.discardsOutput {
             connection.output.clear(keeping: 0)
+            if connection.awaitsSend, connection.sending.isEmpty { connection.sendEnded(router) }
             if connection.closesWhenSent { connection.failed("closed", router) }
             return
         }

@@ -81,6 +81,8 @@ enum ReplyMerge {
         return true
     }
 
+    static func isError(_ reply: [UInt8]) -> Bool { reply.first == ReplyKind.error.rawValue }
+
     static func value(_ reply: ArraySlice<UInt8>) -> Reply? { try? Reply(reply.span.raw) }
 
     private static func header(_ reply: [UInt8]) -> ReplyElement? {

@@ -1,5 +1,4 @@
 import CacheTables
-import Hooks
 import Reactor
 import Etcd
 import Wire
@@ -22,15 +21,25 @@ final class Request {
         case miss
         /// It is a part, and the reply is made without it.
         case omit
+        /// It is a part, and the reply is made without it if another part has one.
+        case omitBesideOthers
+    }
+
+    enum Destination {
+        case slotOwner
+        /// It has no key, so each retry goes to the next primary.
+        case anyPrimary
+        /// It has no key, but belongs on the owner of slot 0: a subscriber is counted there, and a script may name keys there.
+        /// So it waits for a failover, and goes to any primary only if none is to be expected.
+        case firstShard
     }
 
     /// The plain values, which are reset together when the object is reused.
     struct State {
         var kind = Kind.plain
-        /// Commands without a key go to the owner of slot 0.
+        /// Without a key, a slot of the shard to try.
         var slot = Slot(0)
-        /// Any primary can answer it, so each retry goes to the next one.
-        var suitsAnyNode = false
+        var destination = Destination.slotOwner
         /// Its number of entries in `Client.accesses`.
         var accessCount = 0
         /// It has not been sent, because it conflicts with an earlier request of its client.
@@ -61,8 +70,8 @@ final class Request {
         /// It is CLUSTER INFO, and is repeated until the map has the epoch of its reply.
         var checksEpoch = false
         var scriptUse: ScriptUse?
-        /// Replies to the SCRIPT LOADs that were last written ahead of it.
-        var loadReplies = 0
+        /// The lane for scripts on which it was last sent.
+        var scriptLane: UInt8?
         /// Its client has said CLIENT REPLY OFF or SKIP.
         var isSilent = false
         /// How it was last sent; nil unless it runs a script.
@@ -90,8 +99,11 @@ final class Request {
         var subscription: Subscription?
         /// The `LEASE.GET` to send if the key turns out to be busy.
         var leaseWait: [UInt8]?
-        /// It loads a script for this connection's user, and is not among its client's pending requests.
-        var preload: (backend: Backend, digest: SHA1)?
+        /// It is the proxy's own question to one node, and is not among its client's pending requests. It is never repeated: without
+        /// an answer, the reply is empty.
+        var takesReply: (([UInt8]) -> Void)?
+        /// For this attempt, its node has been given the scripts that it lacked.
+        var hasItsScripts = false
         var poll: ListPoll?
         var split: SplitTransaction?
         var scan: ScanStep?
@@ -99,8 +111,6 @@ final class Request {
         var lateInvalidation: Invalidation?
         /// It repeats a waiting read, or releases a lease for one, and is not among its client's pending requests.
         var readWaits: ReadWaits?
-        /// It is the proxy's own `HELLO`, and is not among its client's pending requests.
-        var asksForPrefixes = false
         /// Of an `MGET`, or with a verb of a Memcached `get` that this request begins, that may be under `stampede-prefix`.
         var multiRead: (keys: [[UInt8]], verb: [UInt8]?)?
         var parts: [Request] = []
@@ -123,6 +133,13 @@ final class Request {
         let details = detailsIfAny ?? Details()
         detailsIfAny = details
         return details
+    }
+
+    /// Call it after `state.scriptUse` is set.
+    /// - Parameter slot: That of its keys; nil if it has none.
+    func aim(at slot: Slot?) {
+        state.slot = slot ?? Slot(0)
+        if slot == nil { state.destination = state.scriptUse == nil ? .anyPrimary : .firstShard }
     }
 }
 

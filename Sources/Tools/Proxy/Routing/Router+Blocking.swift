@@ -16,7 +16,7 @@ extension Router {
         }
         let request = makeRequest(for: client)
         request.command.append(command: arguments)
-        request.state.slot = slots.first ?? Slot(0)
+        request.aim(at: slots.first)
         request.state.mayBlock = true
         client.enqueue(request, .everything, bytes: request.command.count)
         dispatch(request)

@@ -27,7 +27,7 @@ extension Router {
                 profile.flags.isDisjoint(with: [.admin, .blocking, .movableKeys, .asking])
             {
                 let access = access(to: arguments[1], isWrite: !profile.flags.contains(.readonly), by: client)
-                return forward(arguments, id, to: access.slot ?? Slot(0), access, of: client)
+                return forward(arguments, id, to: access.slot, access, of: client)
             }
         }
         return routeBySpec(arguments, of: client)
@@ -45,6 +45,8 @@ extension Router {
             answer(client, bytes: refusal.buffer.bytes)
             return true
         }
+        // What it may send depends on whether it has become a subscriber.
+        if client.newSubscriptions != nil, client.version == .v2 { return false }
         if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
         if spec.id == .select, Decimal.parse(arguments[1]) ?? 0 != 0, !options.continuesAfterSelect {
             client.hasRefusedSelect = true
@@ -55,6 +57,7 @@ extension Router {
         {
             return refuse(client, Self.tooManyKeys)
         }
+        if awaitsScript(arguments, spec.id, of: client) { return false }
         if awaitsVerdict(arguments, spec, of: client) { return false }
         defer { client.verdict = nil }
         if case .refused(let error) = client.verdict { return refuse(client, error) }
@@ -74,38 +77,26 @@ extension Router {
         case .multi, .exec, .discard, .watch, .unwatch: return controlTransaction(arguments, spec, of: client)
         case .mcstats where client.memcached != nil && arguments.count == 3:
             return listKeys(arguments, of: client)
-        case .mcstats: return broadcast(arguments, spec, .statistics(own: ownMemcachedStatistics), of: client)
+        case .mcstats:
+            return askLivePrimaries(arguments, .statistics(own: ownMemcachedStatistics), of: client)
         case .clusterscan:
             return forward(arguments, spec.id, to: Slot.of(key: arguments[1]), .everything, of: client)
         case .tagInvalidate, .tagInvalidatePrefix: return forwardInvalidation(arguments, of: client)
         case .mcflush: return broadcast(arguments, spec, .first, of: client)
         case .pubsub where spec.subcommand == .pubsubShardChannels:
-            return broadcast(arguments, spec, .concatenate, of: client)
+            return askLivePrimaries(arguments, .concatenate, of: client)
         case .pubsub where spec.subcommand == .pubsubShardNumSub:
-            return broadcast(arguments, spec, .sumByName, of: client)
+            return askLivePrimaries(arguments, .sumByName, of: client)
         case .script, .function: return routeScriptControl(arguments, spec, of: client)
-        case _ where spec.id.runsScript && slots(arguments, spec).isEmpty, .acl, .publish, .pubsub:
-            return forward(arguments, spec.id, to: Slot(0), .everything, of: client)
-        case .time, .config: return askOneNode(arguments, spec, of: client)
+        case _ where spec.id.runsScript && slots(arguments, spec).isEmpty, .publish, .pubsub:
+            return forward(arguments, spec.id, to: nil, .everything, of: client)
+        case .time, .config, .acl: return askAnyPrimary(arguments, spec, of: client)
         case .info: return gatherInfo(arguments, of: client)
         case .wait, .waitaof: return waitForCopies(arguments, of: client)
         case .client where Tracking.commands.contains(spec.subcommand):
             return controlTracking(arguments, spec, of: client)
         case .reset where !client.pending.isEmpty: return false
         default: return answerLocally(arguments, spec, of: client) || routeByKeys(arguments, spec, of: client)
-        }
-    }
-
-    /// Every primary gets every script and library, so that a call finds it wherever its keys are.
-    private func routeScriptControl(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
-        switch spec.subcommand {
-        case .scriptLoad, .scriptExists, .scriptFlush:
-            client.admits(.everything)
-                && broadcast(arguments, spec, mergeScriptReplies(spec.subcommand, arguments), of: client)
-        case .scriptKill, .functionKill: broadcast(arguments, spec, .anySuccess, of: client)
-        case .functionLoad, .functionDelete, .functionFlush, .functionRestore:
-            broadcast(arguments, spec, .first, of: client)
-        default: forward(arguments, spec.id, to: Slot(0), .everything, of: client)
         }
     }
 
@@ -170,7 +161,7 @@ extension Router {
         case .everyShard(.ok): return broadcast(arguments, spec, .first, of: client)
         // Its number of keys is wrong, which any node can say.
         case .multiKey where slots.isEmpty:
-            return forward(arguments, spec.id, to: Slot(0), access, of: client)
+            return forward(arguments, spec.id, to: nil, access, of: client)
         default:
             return refuse(
                 client,
@@ -196,32 +187,31 @@ extension Router {
     }
 
     private func forward(
-        _ arguments: Arguments, _ id: CommandID, to slot: Slot, _ access: Access, of client: Client
+        _ arguments: Arguments, _ id: CommandID, to slot: Slot?, _ access: Access, of client: Client
     ) -> Bool {
         guard access.slot != nil || client.admits(access) else { return false }
         return forward(arguments, id, to: slot, touching: CollectionOfOne(access), of: client)
     }
 
     private func forward(
-        _ arguments: Arguments, _ id: CommandID, to slot: Slot, touching accesses: some Collection<Access>,
+        _ arguments: Arguments, _ id: CommandID, to slot: Slot?, touching accesses: some Collection<Access>,
         of client: Client
     ) -> Bool {
         let isRead = accesses.first?.isWrite == false
         let request = makeRequest(for: client)
+        request.command.append(command: arguments)
         if id.runsScript {
-            request.state.scriptUse = append(script: arguments, id, to: &request.command, of: client)
+            request.state.scriptUse = .command(scriptCall(arguments, id, of: client))
             request.state.scriptForm = .bare
-        } else {
-            request.command.append(command: arguments)
         }
-        request.state.slot = slot
+        request.aim(at: slot)
         request.state.isRepeatable = isRead
         request.state.prefersReplica =
             isRead && client.mayUseReplica && !Self.readsVersion(id, arguments) && id != .evalshaRO
         if isRead, misses != nil { request.state.fallback = fallback(for: id, of: client) }
         if id == .leaseGet { postponeLeaseWait(of: request, arguments) }
         if id == .mget || id == .mcread && client.memcached != nil && arguments.count == 4 {
-            prepareMultiRead(request, id, arguments, firstSlot: slot, of: client)
+            prepareMultiRead(request, id, arguments, firstSlot: request.state.slot, of: client)
         }
         submit(request, accesses, bytes: request.command.count, of: client)
         return true
@@ -260,12 +250,12 @@ extension Router {
         return true
     }
 
-    private func broadcast(
+    func broadcast(
         _ arguments: Arguments, _ spec: CommandSpec, _ merge: ReplyMerge, of client: Client
     ) -> Bool {
         guard client.admits(.everything) else { return false }
-        // A new primary gets its scripts when it needs them.
-        if spec.id != .script, spec.id != .mcstats, let isRouted = checkMap(for: client) { return isRouted }
+        // A new primary has no scripts to flush.
+        if spec.id != .script, let isRouted = checkMap(for: client) { return isRouted }
         var parts: [Request] = []
         for node in map.primaries {
             let part = makeRequest(for: client)

@@ -12,7 +12,8 @@ struct ProxyListing {
 }
 
 extension Router {
-    /// `MCSTATS metadump | cachedump limit`. It stays the client's next request until its last page has come.
+    /// `MCSTATS metadump | cachedump limit`. It stays the client's next request until its last page has come, and pages are fetched
+    /// as fast as the client reads them.
     func listKeys(_ arguments: Arguments, of client: Client) -> Bool {
         guard let translator = client.memcached, client.pending.isEmpty else { return false }
         guard let fresh = KeyListing(arguments) else { return refuse(client, "ERR syntax error") }
@@ -26,6 +27,10 @@ extension Router {
                 answer(client) { $0.bulk(KeyListing.end) }
             }
             return true
+        }
+        guard client.outputBytes < Client.backlogBytesMax else {
+            client.awaitsSend = true
+            return false
         }
         let part = makeRequest(for: client)
         part.command.append(texts: state.listing.pageRequest)

@@ -4,19 +4,8 @@ import Wire
 
 // Commands about the server, answered as if the cluster were one.
 extension Router {
-    /// TIME and CONFIG GET go to the owner of slot 0, or else to any primary.
-    func askOneNode(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
-        let access = Access(key: nil, isWrite: false)
-        guard client.admits(access) else { return false }
-        let part = makeRequest(for: client)
-        part.command.append(command: arguments)
-        (part.state.isRepeatable, part.state.suitsAnyNode) = (true, true)
-        start([part], spec.subcommand == .configGet ? .custom(writeSettings) : .first, access, of: client)
-        return true
-    }
-
     /// A node's reply to CONFIG GET, with the values that differ for a client of the proxy.
-    private func writeSettings(_ replies: [[UInt8]], _ out: inout ReplyWriter) -> Bool {
+    func writeSettings(_ replies: [[UInt8]], _ out: inout ReplyWriter) -> Bool {
         guard let reply = replies.first else { return false }
         guard reply.first != ReplyKind.error.rawValue else {
             out.buffer.append(reply)
@@ -55,10 +44,15 @@ extension Router {
         let parts =
             needed.isEmpty ? [] : partsForShards((["INFO"] + needed).map { Array($0.utf8) }, of: client)
         for part in parts { (part.state.fallback, part.state.isTracked) = (.omit, false) }
+        let askedAt = now
         let merge = ReplyMerge.custom { [self] replies, out in
             let totals = needed.isEmpty ? nil : ClusterTotals(replies)
             if isPlain, let totals {
-                if let login { login.recentTotals.keep(totals) } else { recentTotals.keep(totals) }
+                if let login {
+                    login.recentTotals.keep(totals, askedAt: askedAt)
+                } else {
+                    recentTotals.keep(totals, askedAt: askedAt)
+                }
             }
             out.verbatim(context.info(sections: sections, map: map, uncounted: commandCount, totals: totals))
             return true

@@ -28,15 +28,17 @@ extension Router {
             let question = makeRequest(for: client)
             question.command.append(texts: ["HELLO"])
             (question.state.slot, question.state.isRepeatable) = (firstSlot, true)
-            question.details.asksForPrefixes = true
+            question.details.takesReply = { [self] in receivePrefixes($0) }
             dispatch(question)
         }
         request.details.multiRead = (keys, id == .mget ? nil : arguments[2].copied())
     }
 
-    func receivePrefixes(_ greeting: RawSpan) {
+    private func receivePrefixes(_ greeting: [UInt8]) {
+        // The node is down. The next read asks its own.
+        guard !greeting.isEmpty else { return knownPrefixes.nextQuestion = .past }
         knownPrefixes.isAwaited = false
-        let fields = ReplyMerge.elements(greeting.copied()).map(ReplyMerge.value)
+        let fields = ReplyMerge.elements(greeting).map(ReplyMerge.value)
         guard !fields.isEmpty else { return }
         var names: [String] = []
         if let index = fields.dropLast().firstIndex(of: .bulk(Array("stampede_prefixes".utf8))),

@@ -14,7 +14,7 @@ extension Router {
         request.command.append(command: arguments)
         request.state.slot = Slot(UInt16(node?.slots.first?.lowerBound ?? 0))
         (request.state.isRepeatable, request.state.needsOwnConnection) = (true, true)
-        request.state.suitsAnyNode = true
+        request.state.destination = .anyPrimary
         client.enqueue(request, .everything, bytes: request.command.count)
         dispatch(request)
         return true

@@ -16,6 +16,10 @@ struct SlotMap: Sendable {
     let primaries: [ClusterTopology.Member]
     /// The slots of primaries that have not failed.
     let coveredSlotCount: Int
+    /// The primaries that have not failed, each with its lowest slot and in the order of those.
+    let liveShards: [(slot: Slot, nodeID: String)]
+    /// Slot 0 has no working owner, and no replica that could take over.
+    let isFirstShardLost: Bool
     private(set) var cluster = KnownCluster(seeds: [])
     var refusedLogins: [String: String] = [:]
 
@@ -34,6 +38,19 @@ struct SlotMap: Sendable {
         self.topology = topology
         primaries = topology.nodes.filter { !$0.slots.isEmpty || $0.primary == nil && !$0.failed }
         coveredSlotCount = primaries.filter { !$0.failed }.flatMap(\.slots).reduce(0) { $0 + $1.count }
+        var shards: [(slot: Slot, nodeID: String)] = []
+        for node in primaries where !node.failed {
+            if let lowest = node.slots.map(\.lowerBound).min() {
+                shards.append((Slot(UInt16(lowest)), node.id))
+            }
+        }
+        liveShards = shards.sorted { $0.slot.rawValue < $1.slot.rawValue }
+        if let first = primaries.first(where: { $0.slots.contains { $0.contains(0) } }) {
+            isFirstShardLost =
+                first.failed && !topology.nodes.contains { $0.primary == first.id && !$0.failed }
+        } else {
+            isFirstShardLost = true
+        }
         cluster.adopt(topology.nodes.map(\.id))
         for node in primaries {
             let followers = topology.nodes.filter { $0.primary == node.id && !$0.failed }.compactMap {

@@ -25,7 +25,7 @@ enum ScriptForm {
 
 extension Backend {
     /// A comment in Lua, and neither the digest of a script nor the name of a function.
-    private static let emptyScript = String(repeating: "-", count: 40)
+    static let emptyScript = String(repeating: "-", count: 40)
 
     func writeScript(_ request: Request) {
         let form = request.state.goesBare ? .bare : scriptForm
@@ -70,9 +70,8 @@ extension Router {
             sendAgain(request, over: backend)
         case .marked:
             if let error, retry(request, after: error, from: backend) { return }
-            if let error, canLoadAgain(request, after: error, over: backend) {
-                return sendAgain(request, over: backend)
-            }
+            if let error, suppliesScript(to: request, after: error, from: backend) { return }
+            if error == nil { keepScript(of: request) }
             guard reply.byte(at: 0) == ReplyKind.bulkError.rawValue,
                 case .element(let element) = ReplyElement.read(reply, at: 0)
             else { return complete(request, bytes: reply) }
@@ -92,7 +91,8 @@ extension Router {
                 // A node that is out of memory queues nothing, but still runs a script that adds no data.
                 sendAgain(request, over: backend, bare: true)
             } else if case .element(let header) = ReplyElement.read(reply, at: 0), header.parts == 1 {
-                complete(request, bytes: reply.from(header.end))
+                if let use = request.state.scriptUse { keepScripts(of: use, executedWith: reply) }
+                finishUnmarked(request, reply: reply.from(header.end), from: backend)
             } else {
                 fail(request, "ERR the proxy got no usable reply from a node")
             }
@@ -101,8 +101,19 @@ extension Router {
             sendAgain(request, over: backend, bare: true)
         case .bare:
             if error?.hasPrefix("MOVED") == true { context.wantsRefresh.store(true, ordering: .relaxed) }
-            complete(request, bytes: reply)
+            if error == nil { keepScript(of: request) }
+            finishUnmarked(request, reply: reply, from: backend)
         }
+    }
+
+    /// An error may be the script's own, so only a read is sent again after NOSCRIPT.
+    private func finishUnmarked(_ request: Request, reply: RawSpan, from backend: Backend) {
+        if request.state.isRepeatable, let error = Self.errorText(of: reply),
+            suppliesScript(to: request, after: error, from: backend)
+        {
+            return
+        }
+        complete(request, bytes: reply)
     }
 
     private func sendAgain(_ request: Request, over backend: Backend, bare: Bool = false) {

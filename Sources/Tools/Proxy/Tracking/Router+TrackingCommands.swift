@@ -43,7 +43,8 @@ extension Router {
         client.watch?.isBroken = true
         // Broadcast mode must see every write that follows the reply. A primary that is down is reported by `loseTracking`.
         tracking.isStarting = true
-        let parts = wanted.mode == .broadcast ? partsForShards([Array("HELLO".utf8)], of: client) : []
+        let parts = (wanted.mode == .broadcast ? partsForShards([Array("HELLO".utf8)], of: client) : [])
+            .filter { $0.details.node?.failed == false }
         let merge = ReplyMerge.custom { _, out in
             tracking.isStarting = false
             out.ok()

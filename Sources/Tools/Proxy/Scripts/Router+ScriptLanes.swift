@@ -1,0 +1,45 @@
+import Reactor
+import Wire
+
+// A node answers the requests of a connection in order, so nothing behind an endless script gets even BUSY. Scripts therefore have
+// shared connections of their own, the lanes, and a lane that has stalled gets no more of them.
+extension Router {
+    static let scriptLanesMax = 4
+    private static let stalledAfterNanos: UInt64 = 5_000_000
+
+    /// The first lane that has not stalled, or else the last to have done so, which is most likely only waiting for another.
+    /// - Parameter connection: Gives a lane's connection to the request's node, and makes it if there is none.
+    func scriptLane(for request: Request, connection: (_ lane: Int) -> Backend) -> Backend {
+        // Only reads of one slot are under way together, and they must stay in order.
+        if request.state.isRepeatable,
+            let lane = request.client?.pending.first(where: {
+                $0 !== request && $0.state.scriptLane != nil && $0.state.slot == request.state.slot
+                    && !$0.state.isDone
+            })?.state.scriptLane
+        {
+            return connection(Int(lane))
+        }
+        var chosen = connection(0)
+        for lane in 1..<Self.scriptLanesMax where isStalled(chosen) {
+            let next = connection(lane)
+            if !isStalled(next) || next.lastProgress >= chosen.lastProgress { chosen = next }
+        }
+        return chosen
+    }
+
+    private func isStalled(_ lane: Backend) -> Bool {
+        lane.isReady && !lane.requests.isEmpty
+            && now.nanoseconds(since: lane.lastProgress) > Self.stalledAfterNanos
+    }
+
+    /// Whether a BUSY may be due to an earlier script of the same client. On one server, the request would have waited for that.
+    func isBehindOwnScript(_ request: Request) -> Bool {
+        guard let client = request.client else { return false }
+        let whole = request.detailsIfAny?.parent ?? request
+        let first = client.pending.first { $0 === whole || $0.state.scriptUse != nil && !$0.state.isDone }
+        if let first, first !== whole { return true }
+        guard request.state.started < client.scriptEndedAt else { return false }
+        request.state.started = now
+        return true
+    }
+}

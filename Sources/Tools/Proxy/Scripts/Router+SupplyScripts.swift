@@ -1,0 +1,176 @@
+import Hooks
+import Wire
+
+/// A request that is put aside while its node gets the scripts that it lacks.
+private final class Supply {
+    struct Need {
+        /// Of its first call among the request's `ScriptUse.calls`.
+        let position: Int
+        let script: ScriptTexts.Script
+        /// Otherwise no node has accepted the text yet.
+        let isKept: Bool
+    }
+
+    let request: Request
+    let backend: Backend
+    var missing: ArraySlice<Need>
+    /// The words of each of the request's commands, once a script is found to be missing.
+    var commands: [[[UInt8]]] = []
+
+    init(_ request: Request, _ backend: Backend, _ needs: [Need]) {
+        (self.request, self.backend, missing) = (request, backend, needs[...])
+    }
+
+    var isTransaction: Bool { request.state.scriptForm == nil }
+}
+
+// The proxy does not remember which node has which script. It learns each time that one is missing:
+//
+// - from NOSCRIPT, if the call can be sent again;
+// - by asking SCRIPT EXISTS first, if it cannot. A transaction would have run its other commands, and on Redis a script can imitate the error.
+//
+// The call is then sent as EVAL with the text, so the node may drop that script again like any other. Only for a user without EVAL
+// is the script loaded.
+extension Router {
+    /// Before a request goes to a node. Takes it over if the node has to be asked for its scripts first.
+    func checksScripts(of request: Request, on backend: Backend) -> Bool {
+        let isMarked = backend.scriptForm == .marked || backend.scriptForm == .askForMarks
+        guard request.state.scriptForm == nil || !isMarked && !request.state.isRepeatable,
+            let supply = makeSupply(for: request, on: backend)
+        else { return false }
+        let digests = supply.missing.map { Array($0.script.digest.hexadecimal.utf8) }
+        askScript("EXISTS", digests, for: supply) { [self] reply in
+            let found = ReplyMerge.elements(reply).map { ReplyMerge.value($0) == .integer(1) }
+            if found.count == digests.count {
+                supply.missing = zip(supply.missing, found).filter { !$0.1 }.map { $0.0 }[...]
+            }
+            supplyNextScript(supply)
+        }
+        return true
+    }
+
+    /// A call that is safe to repeat has got this error. Takes it over if the proxy has the script that its node lacks.
+    func suppliesScript(to request: Request, after error: String, from backend: Backend) -> Bool {
+        guard error.hasPrefix("NOSCRIPT"), let supply = makeSupply(for: request, on: backend) else {
+            return false
+        }
+        // Later reads of its client may overtake it.
+        request.state.retries += 1
+        supplyNextScript(supply)
+        return true
+    }
+
+    /// Nil if the request calls no script that the proxy could supply, or has just been through this.
+    private func makeSupply(for request: Request, on backend: Backend) -> Supply? {
+        guard request.detailsIfAny?.hasItsScripts != true, let calls = request.state.scriptUse?.calls else {
+            return nil
+        }
+        var (needs, seen) = ([Supply.Need](), Set<SHA1>())
+        for (position, call) in calls.enumerated() {
+            if let script = call.sentScript { seen.insert(script.digest) }
+            guard case .digest(let digest, let sentAlong) = call, seen.insert(digest).inserted else {
+                continue
+            }
+            let kept = scripts[digest]
+            guard let script = kept ?? sentAlong else { continue }
+            needs.append(Supply.Need(position: position, script: script, isKept: kept != nil))
+        }
+        return needs.isEmpty ? nil : Supply(request, backend, needs)
+    }
+
+    private func supplyNextScript(_ supply: Supply) {
+        guard let need = supply.missing.popFirst() else { return resume(supply) }
+        if supply.commands.isEmpty {
+            supply.request.command.forEachCommand { arguments, _ in supply.commands.append(arguments.words) }
+        }
+        let index = need.position + (supply.isTransaction ? 1 : 0)
+        let call = supply.commands[index]
+        let name = Array((Self.keyword(call[0]) == "evalsha" ? "EVAL" : "EVAL_RO").utf8)
+        // An earlier attempt has put the text in.
+        guard Self.keyword(call[0]).hasPrefix("evalsha") else { return supplyNextScript(supply) }
+        askPermission(for: call, supply) { [self] mayCall in
+            guard mayCall else { return supplyNextScript(supply) }
+            askPermission(for: [name] + call[1...], supply) { [self] maySendText in
+                if maySendText {
+                    supply.commands[index].replaceSubrange(0..<2, with: [name, need.script.text])
+                } else if need.isKept {
+                    return askScript("LOAD", [need.script.text], for: supply) { [self] _ in
+                        supplyNextScript(supply)
+                    }
+                }
+                supplyNextScript(supply)
+            }
+        }
+    }
+
+    private func resume(_ supply: Supply) {
+        let (request, backend) = (supply.request, supply.backend)
+        if !supply.commands.isEmpty {
+            request.command.removeAll()
+            for words in supply.commands { request.command.append(words: words) }
+        }
+        guard !backend.isClosed else { return hold(request, "\(backend.endpoint): connection closed") }
+        request.details.hasItsScripts = true
+        if request.state.kind == .watchedExec {
+            send(request, over: backend)
+        } else {
+            send(request, to: map.index(of: backend.endpoint))
+        }
+    }
+
+    // MARK: Questions to the node
+
+    /// Whether the client's user may make a call. The same call with `Backend.emptyScript` tells, since a node checks permissions first.
+    private func askPermission(for call: [[UInt8]], _ supply: Supply, then next: @escaping (Bool) -> Void) {
+        let words = [call[0], Array(Backend.emptyScript.utf8)] + call[2...]
+        ask(words, for: supply, withOwnLogin: false, mayBeHeld: true) { next(!Self.isDenial($0)) }
+    }
+
+    /// Sends a subcommand of SCRIPT as the client's user, or else with the proxy's own login. `next` gets a denial if neither may.
+    private func askScript(
+        _ subcommand: String, _ arguments: [[UInt8]], for supply: Supply,
+        then next: @escaping ([UInt8]) -> Void
+    ) {
+        let words = [Array("SCRIPT".utf8), Array(subcommand.utf8)] + arguments
+        let finish: ([UInt8]) -> Void = { [self] reply in
+            guard let error = Self.errorText(of: reply.span.raw), !Self.isDenial(reply) else {
+                return next(reply)
+            }
+            if retry(supply.request, after: error, from: supply.backend) { return }
+            fail(supply.request, (supply.isTransaction ? Self.abortPrefix : "") + error)
+        }
+        guard let login = supply.request.client?.login else {
+            return ask(words, for: supply, withOwnLogin: true, then: finish)
+        }
+        let isOwnFirst = login.prefersOwnLogin
+        ask(words, for: supply, withOwnLogin: isOwnFirst) { [self] reply in
+            guard Self.isDenial(reply) else { return finish(reply) }
+            login.prefersOwnLogin = !isOwnFirst
+            ask(words, for: supply, withOwnLogin: !isOwnFirst, then: finish)
+        }
+    }
+
+    /// Without a reply, the request is held and begins anew.
+    /// - Parameter mayBeHeld: A node may treat the question as a write.
+    private func ask(
+        _ words: [[UInt8]], for supply: Supply, withOwnLogin: Bool, mayBeHeld: Bool = false,
+        then next: @escaping ([UInt8]) -> Void
+    ) {
+        let (request, endpoint) = (supply.request, supply.backend.endpoint)
+        guard let client = request.client else { return }
+        let question = makeRequest(for: client)
+        question.command.append(words: words)
+        (question.state.isRepeatable, question.state.isTracked) = (true, false)
+        (question.state.usesOwnLogin, question.state.goesWithWrites) = (withOwnLogin, mayBeHeld)
+        question.details.takesReply = { [self] reply in
+            guard !client.isClosed else { return complete(request) { _ in } }
+            if reply.isEmpty { hold(request, "\(endpoint) does not answer") } else { next(reply) }
+        }
+        send(question, to: map.index(of: endpoint))
+    }
+
+    /// The user may not run the command, the node has renamed it, or the login has failed.
+    private static func isDenial(_ reply: [UInt8]) -> Bool {
+        ["-NOPERM", "-ERR unknown ", "-" + refusedPrefix].contains { reply.starts(with: $0.utf8) }
+    }
+}
