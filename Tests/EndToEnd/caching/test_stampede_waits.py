@@ -319,6 +319,19 @@ def test_a_memcached_get_of_too_many_keys_is_not_protected(cache, count, leases)
         assert cache.count("stampede_misses") == misses + leases
 
 
+@pytest.mark.long
+def test_the_cost_of_a_missing_key_does_not_grow_with_the_get(start):
+    node = memcached.with_port(start, {"stampede-prefix": "page:"})
+
+    def seconds_per_key(count):
+        before = node.cpu_seconds()
+        for _ in range(4096 // count):
+            assert memcached.say(node, "get " + " ".join(fresh_keys(count))) == ["END"]
+        return (node.cpu_seconds() - before) / 4096
+
+    assert seconds_per_key(1024) < 3 * seconds_per_key(64)
+
+
 @pytest.mark.parametrize("count, size", [(1000, 10), (40, 50_000), (100, 100_000), (8, 1_000_000)])
 def test_a_memcached_get_is_answered_however_much_it_holds_back(cache, count, size):
     missing, *present = fresh_keys(1 + count)

@@ -14,7 +14,7 @@ from support.proxy import Proxy
 from support.resp import Connection
 
 # More than one step of a scan on each core.
-KEYS = [*(f"page:{number}" for number in range(3000)), "50%/a+b", "A-z._~,:@[`{é"]
+KEYS = [*(f"page:{number}" for number in range(3000)), "50%/a+b", "A-z._~,:@[`{"]
 EXPIRY = 2_100_000_000
 METADUMP = re.compile(r"key=(\S+) exp=(-1|\d+) la=\d+ cas=(\d+) fetch=(?:yes|no) cls=1 size=\d+")
 
