@@ -177,7 +177,8 @@ extension Router {
         let namesAllKeys = !spec.id.runsScript && !spec.id.readsUndeclaredKeys(arguments)
         guard namesAllKeys, (1...Access.keysMax).contains(slots.count) else {
             let slot = slots.allSatisfy { $0 == slots[0] } ? slots.first : nil
-            return [Access(key: nil, isWrite: isWrite, slot: slot)]
+            // Scripts have other connections than the rest.
+            return [Access(key: nil, isWrite: isWrite, endpoint: spec.id.runsScript ? -2 : -1, slot: slot)]
         }
         var accesses: [Access] = []
         for key in spec.keys(in: arguments) {
