@@ -20,9 +20,10 @@ extension Simulation {
 
     private func comeToRest() throws {
         if scenario[.aofStarts], !isAOFOn { try ask(admin, startAOF()) }
-        // Nothing is evicted from here on, so that the copies can catch up.
+        // Nothing is evicted or expires from here on, so that the copies can catch up.
         history.memory.isOver = true
         try require("CONFIG", "SET", "maxmemory", "0", "key-group", "")
+        for cpu in primary.cpus { cpu.core.state.tuning.expiresActively = false }
         var leftOvers: [String] = []
         try? wait(for: "rest") { [self] in
             leftOvers = primary.cpus.flatMap { $0.core.state.leftOvers }

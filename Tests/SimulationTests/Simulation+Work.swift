@@ -134,8 +134,9 @@ extension Simulation {
     }
 
     func startAOF() -> Request {
-        isAOFOn = true
-        return Request("CONFIG", "SET", "appendonly", "yes")
+        let request = Request("CONFIG", "SET", "appendonly", "yes")
+        aofStart = request
+        return request
     }
 
     /// Notes what the disk holds before it is replaced.

@@ -25,10 +25,12 @@ final class Simulation {
     var (waitingBytes, waitingBytesMax) = (0, 0)
     var messages: [[UInt8]: Request] = [:]
     var files: [(name: String, files: DataFiles)] = []
-    var isAOFOn: Bool
+    /// The latest request to switch the AOF on.
+    var aofStart: Request?
     /// Writes that have been answered, and how much of the AOF a crash of the process would have left then.
     var acknowledged: [(request: Request, bytes: Int)] = []
 
+    var isAOFOn: Bool { scenario[.aof] || aofStart.map { $0.refusal == nil } ?? false }
     var admin: Client { clients[0] }
 
     /// Returns what the judge has found.
@@ -64,7 +66,7 @@ final class Simulation {
         primary = try Machine(seed: scenario.seed, cores: scenario.cores, directives: directives)
         generator = Generator(scenario, on: primary)
         history = History(generator.space, scheduler)
-        (self.scenario, self.scheduler, self.random, isAOFOn) = (scenario, scheduler, random, scenario[.aof])
+        (self.scenario, self.scheduler, self.random) = (scenario, scheduler, random)
     }
 
     private static let policies = [

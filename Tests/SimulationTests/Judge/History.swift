@@ -32,6 +32,8 @@ final class History {
     /// By key: the latest deadline at which it has expired, and when.
     private var expired: [Int: (deadline: UnixMillis, at: Instant)] = [:]
     private var events = 0
+    /// The request of the latest command. That command runs until its cost has been paid.
+    private var running: Request?
 
     /// How far a time may lag, because cores look at the clock only now and then.
     private static let lagMillisMax: Int64 = 2
@@ -109,6 +111,7 @@ final class History {
         let request = operation.flatMap { owners[ObjectIdentifier($0)] }
         memory.sample(shard, of: core, before: request)
         scheduler.running?.owedNanos += request?.costNanos ?? 500
+        running = request
         guard let operation, let request else { return }
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }
@@ -119,6 +122,11 @@ final class History {
         operation.time = (command.now, command.lateMillis)
         for key in used {
             if command.way == .visit || request.mayBlock { accesses[key].removeAll { $0.request === request } }
+            // A key that had expired by the request's time may be removed while the request holds it.
+            if let last = accesses[key].last, case .removal(_, _, let deadline?) = last.request.form, deadline < command.now {
+                accesses[key].removeLast()
+                insert(last.request, before: request, on: key)
+            }
             accesses[key].append(Access(request: request, writes: operation.writes(key)))
         }
     }
@@ -129,17 +137,19 @@ final class History {
         let removal = Request(.removal(key: key, database: database, deadline: deadline))
         removal.ranAt = nextEvent()
         removals.append(removal)
-        var place = accesses[key].count
         if let deadline {
             if deadline.rawValue >= clockRange(since: (scheduler.monotonic, scheduler.wallMillis)).upperBound {
                 report(Finding(.early, "\(name.summary) with the deadline \(deadline.rawValue) at \(scheduler.wallMillis)"))
             }
             expired[key] = (deadline, scheduler.monotonic)
-            // The request that has found it expired comes after it.
-            if let last = accesses[key].last?.request, last.operations.contains(where: { $0.time?.now ?? deadline > deadline }) {
-                while place > 0, accesses[key][place - 1].request === last { place -= 1 }
-            }
         }
+        // The command that has found it expired comes after it.
+        insert(removal, before: deadline != nil && scheduler.running?.owedNanos ?? 0 > 0 ? running : nil, on: key)
+    }
+
+    /// Adds a removal to a key's history: at the end, or before the request that is there.
+    private func insert(_ removal: Request, before request: Request?, on key: Int) {
+        let place = accesses[key].lastIndex { $0.request !== request }.map { $0 + 1 } ?? 0
         accesses[key].insert(Access(request: removal, writes: true), at: place)
     }
 

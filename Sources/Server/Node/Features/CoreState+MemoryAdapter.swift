@@ -108,7 +108,10 @@ extension CoreState {
             // Reserves have to be known as they are now.
             if memory.groups.isInUse { memory.rotate(on: &shard, at: instant) }
         }
-        defer { performMemoryActions() }
+        defer {
+            performMemoryActions()
+            followTime(to: Cycles.now())
+        }
         return memory.makeRoom(
             bytes, in: scope, mayWait: mayWait, on: &shard, locks: ordering.locks, at: moment)
     }
