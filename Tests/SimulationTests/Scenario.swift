@@ -38,7 +38,8 @@ struct Scenario: Sendable, CustomStringConvertible {
     /// As Swift source.
     var description: String {
         let names = Switch.allCases.filter(switches.contains).map { ".\($0)" }.joined(separator: ", ")
-        return "Scenario(seed: \(seed), cores: \(cores), clients: \(clients), requests: \(requests), switches: [\(names)])"
+        return
+            "Scenario(seed: \(seed), cores: \(cores), clients: \(clients), requests: \(requests), switches: [\(names)])"
     }
 
     /// Whether a switch is on and can have an effect beside the others.

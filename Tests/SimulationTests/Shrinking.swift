@@ -3,7 +3,9 @@ extension Scenario {
     private static let attempts: UInt64 = 40
 
     /// A scenario with few switches, clients and requests that breaks the same rule.
-    func shrunk(from finding: Finding, until isOver: () -> Bool = { false }) -> (scenario: Scenario, finding: Finding) {
+    func shrunk(from finding: Finding, until isOver: () -> Bool = { false }) -> (
+        scenario: Scenario, finding: Finding
+    ) {
         var best = (scenario: self, finding: finding)
         func attempt(_ change: (inout Scenario) -> Void) -> Bool {
             var smaller = best.scenario

@@ -16,7 +16,9 @@ import Reactor
 
     static func main() {
         guard let options = parse(Array(CommandLine.arguments.dropFirst())) else {
-            print("usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on]")
+            print(
+                "usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on]"
+            )
             exit(2)
         }
         for number in [SIGILL, SIGTRAP, SIGSEGV, SIGABRT, SIGTERM, SIGINT] {
@@ -69,9 +71,13 @@ import Reactor
             let small = scenario.shrunk(from: finding) { seconds > end }
             print("A smaller run with such a finding:\n\(small.finding)\n\n\(small.scenario.asTest)\n")
         }
-        for (rule, count) in counts.sorted(by: { $0.value > $1.value }) { print("\(count) times: \(rule.rawValue)") }
+        for (rule, count) in counts.sorted(by: { $0.value > $1.value }) {
+            print("\(count) times: \(rule.rawValue)")
+        }
         let spent = seconds - began
-        print("Seeds \(options.seed) to \(options.seed + runs - 1): \(Int(spent)) s, \(Int(Double(requests) / spent)) requests a second")
+        print(
+            "Seeds \(options.seed) to \(options.seed + runs - 1): \(Int(spent)) s, \(Int(Double(requests) / spent)) requests a second"
+        )
         print("\(Int(runs) - failed) passed, \(failed) failed")
         return counts.isEmpty
     }

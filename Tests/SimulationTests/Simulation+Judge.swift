@@ -33,12 +33,16 @@ extension Simulation {
         if replica != nil {
             try awaitReplica()
             try require("SET", "end", "1")
-            try wait(for: "the replica's catching up") { [self] in try ask(admin, Request("WAIT", "1", "50")) == .integer(1) }
+            try wait(for: "the replica's catching up") { [self] in
+                try ask(admin, Request("WAIT", "1", "50")) == .integer(1)
+            }
         }
         var fields = InfoFields(nil)
         try wait(for: "the snapshot") { [self] in
             fields = try info(from: admin)
-            return ["rdb_bgsave_in_progress", "aof_rewrite_in_progress", "aof_rewrite_scheduled"].allSatisfy { fields[$0] == "0" }
+            return ["rdb_bgsave_in_progress", "aof_rewrite_in_progress", "aof_rewrite_scheduled"].allSatisfy {
+                fields[$0] == "0"
+            }
         }
         if isAOFOn {
             try require("SET", "end", "2")
@@ -68,7 +72,9 @@ extension Simulation {
         if reply.errorCode == "EXECABORT", hasLimit || scenario[.busyReplies] { return }
         // MULTI itself was refused.
         if request.replies.first?.errorCode == "BUSY" { return }
-        guard request.watch != nil, reply == .null else { throw Finding(.reply, "no shard has run \(request)") }
+        guard request.watch != nil, reply == .null else {
+            throw Finding(.reply, "no shard has run \(request)")
+        }
     }
 
     private func judgeCopies(of reference: Reference) throws {
@@ -93,7 +99,8 @@ extension Simulation {
         if let replica { scheduler.stop(replica.machine) }
         primary.disk.crash(&random)
         let restarted = try Machine(
-            seed: random.next(), cores: random.pick([1, scenario.cores]), directives: ["appendonly": "yes"], disk: primary.disk)
+            seed: random.next(), cores: random.pick([1, scenario.cores]), directives: ["appendonly": "yes"],
+            disk: primary.disk)
         scheduler.start(restarted)
         try wait(for: "the restart") { restarted.isServing }
         try judgeEnd(of: restarted, "the restarted node")

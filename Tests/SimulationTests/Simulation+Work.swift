@@ -9,18 +9,29 @@ extension Simulation {
         (waitingBytesMax, lastAnswer) = (0, (scheduler.monotonic, scheduler.turns))
         requestsLeft = scenario.requests
         scheduler.stallRarity = scenario[.stalls] ? random.pick([50, 300, 2000]) : 0
-        if scenario[.slowDisk] { (primary.disk.faults.writeMillis, primary.disk.faults.syncMillis) = (random.below(8), random.below(20)) }
+        if scenario[.slowDisk] {
+            (primary.disk.faults.writeMillis, primary.disk.faults.syncMillis) = (
+                random.below(8), random.below(20)
+            )
+        }
         var hasEnded = false
         // No disturbance lasts for longer.
-        var isStuck: Bool { scheduler.monotonic > lastAnswer.at.advanced(byMillis: 3000) || scheduler.turns > lastAnswer.turn + 20_000 }
+        var isStuck: Bool {
+            scheduler.monotonic > lastAnswer.at.advanced(byMillis: 3000)
+                || scheduler.turns > lastAnswer.turn + 20_000
+        }
         scheduler.run(atMostMillis: .max / 2_000_000) {
             hasEnded = requestsLeft == 0 && clients.allSatisfy(\.isIdle)
             return hasEnded || isStuck
         }
         scheduler.stallRarity = 0
         guard hasEnded else {
-            throw Finding(.unanswered, clients.filter { !$0.isIdle }.compactMap(\.oldestAwaited).map { "\n\($0)" }.joined()
-                + primary.cpus.flatMap { $0.core.state.leftOvers + [$0.core.state.memorySummary] }.map { "\n\($0)" }.joined())
+            throw Finding(
+                .unanswered,
+                clients.filter { !$0.isIdle }.compactMap(\.oldestAwaited).map { "\n\($0)" }.joined()
+                    + primary.cpus.flatMap { $0.core.state.leftOvers + [$0.core.state.memorySummary] }.map {
+                        "\n\($0)"
+                    }.joined())
         }
     }
 
@@ -44,7 +55,9 @@ extension Simulation {
         }
         guard requestsLeft > 0 else { return next }
         for client in workers where !client.peer.isReset && requestsLeft > 0 {
-            if client.sendsAt <= now, client.awaitedCount == 0 || client.awaitedCount < depthMax && random.once(in: 8) {
+            if client.sendsAt <= now,
+                client.awaitedCount == 0 || client.awaitedCount < depthMax && random.once(in: 8)
+            {
                 sendPipeline(by: client)
             }
             plan(client.sendsAt)
@@ -57,7 +70,9 @@ extension Simulation {
     private func sendPipeline(by client: Client) {
         for _ in 0..<min(requestsLeft, 1 + random.below(depthMax)) {
             requestsLeft -= 1
-            for request in generator.requests(for: client, history, wallMillis: scheduler.wallMillis) { send(request, by: client) }
+            for request in generator.requests(for: client, history, wallMillis: scheduler.wallMillis) {
+                send(request, by: client)
+            }
         }
         client.sendsAt = scheduler.monotonic.advanced(byMicros: UInt64(random.below(pauseMicrosMax)))
     }
@@ -70,56 +85,79 @@ extension Simulation {
                 lastAnswer = (scheduler.monotonic, scheduler.turns)
                 waitingBytes -= request.byteCount
                 if request.writes, scenario[.aof], !scenario[.rewrites] {
-                    acknowledged.append((request, DataFiles.writtenBytes(on: primary.disk, atLeast: acknowledged.last?.bytes ?? 0)))
+                    acknowledged.append(
+                        (
+                            request,
+                            DataFiles.writtenBytes(on: primary.disk, atLeast: acknowledged.last?.bytes ?? 0)
+                        ))
                 }
                 // Whoever has the reply to PUBLISH knows as much as a subscriber.
-                if case .message = request.form, request.refusal == nil { request.knownAt = min(request.knownAt, request.answeredAt) }
+                if case .message = request.form, request.refusal == nil {
+                    request.knownAt = min(request.knownAt, request.answeredAt)
+                }
             } pushed: { parts in
                 let event = history.nextEvent()
                 if parts.count == 3, case .bulk(let payload) = parts[2], let request = messages[payload] {
                     request.knownAt = min(request.knownAt, event)
                 } else if parts.first?.text == "invalidate" {
-                    for key in parts[1].elements ?? [.bulk([])] { if case .bulk(let name) = key { client.invalidatedAt[name] = event } }
+                    for key in parts[1].elements ?? [.bulk([])] {
+                        if case .bulk(let name) = key { client.invalidatedAt[name] = event }
+                    }
                 }
             }
         } catch {
             history.report(error)
         }
-        if client.peer.sawEnd, !client.peer.isReset { history.report(Finding(.unanswered, "client \(client.number) was disconnected")) }
+        if client.peer.sawEnd, !client.peer.isReset {
+            history.report(Finding(.unanswered, "client \(client.number) was disconnected"))
+        }
     }
 
     private func disturb() {
         let now = scheduler.monotonic
         nextDisturbance = now.advanced(byMicros: UInt64(random.below(1000 + 3 * pauseMicrosMax)))
         let name = random.pick([
-            Switch.clockSteps, .slowReaders, .leavingClients, .pauses, .settings, .snapshots, .aofStarts, .rewrites, .cutLinks, .replica,
+            Switch.clockSteps, .slowReaders, .leavingClients, .pauses, .settings, .snapshots, .aofStarts,
+            .rewrites, .cutLinks, .replica,
         ])
         guard scenario[name] else { return }
         let worker = random.pick(workers)
         switch name {
         case .clockSteps where scheduler.clockSteps.isEmpty:
-            scheduler.setWallClock(byNanos: Int64(random.pick([-3000, -900, -400, 400, 5000])) * 1_000_000 + Int64(random.below(1_000_000)))
+            scheduler.setWallClock(
+                byNanos: Int64(random.pick([-3000, -900, -400, 400, 5000])) * 1_000_000
+                    + Int64(random.below(1_000_000)))
             // Until then the judge allows both clocks.
             for client in workers where random.once(in: 2) { client.sendsAt = now.advanced(byMillis: 105) }
             pauseMicrosMax = max(pauseMicrosMax, 20_000)
         case .slowReaders:
-            (worker.peer.window, worker.readsAt) = (100, now.advanced(byMillis: UInt64(random.pick([2, 20, 1100]))))
-        case .leavingClients where worker.version == .v2 && workers.count(where: { !$0.peer.isReset }) > 1: worker.peer.reset()
+            (worker.peer.window, worker.readsAt) = (
+                100, now.advanced(byMillis: UInt64(random.pick([2, 20, 1100])))
+            )
+        case .leavingClients where worker.version == .v2 && workers.count(where: { !$0.peer.isReset }) > 1:
+            worker.peer.reset()
         case .cutLinks where random.once(in: 3): replica?.links.cut()
-        case .replica: if let admin = replica?.admin, admin.isIdle { send(Request("REPLICAOF", "10.0.0.1", "6379"), by: admin) }
+        case .replica:
+            if let admin = replica?.admin, admin.isIdle {
+                send(Request("REPLICAOF", "10.0.0.1", "6379"), by: admin)
+            }
         default: if admin.isIdle, let request = administration(for: name) { send(request, by: admin) }
         }
     }
 
     private func administration(for name: Switch) -> Request? {
         switch name {
-        case .pauses: return Request("CLIENT", "PAUSE", "\(1 + random.below(10))", random.pick(["WRITE", "ALL"]))
+        case .pauses:
+            return Request("CLIENT", "PAUSE", "\(1 + random.below(10))", random.pick(["WRITE", "ALL"]))
         case .settings:
             return Request(
                 random.pick([
-                    ["CONFIG", "SET", "slowlog-log-slower-than", random.pick(["0", "10000"])], ["INFO", "everything"],
-                    ["CONFIG", "SET", "latency-monitor-threshold", random.pick(["0", "1"])], ["CLIENT", "LIST"],
-                    ["ACL", "SETUSER", "default", random.pick(["-keys", "+keys"]), "+keys"], ["SCRIPT", "FLUSH"], ["CONFIG", "RESETSTAT"],
+                    ["CONFIG", "SET", "slowlog-log-slower-than", random.pick(["0", "10000"])],
+                    ["INFO", "everything"],
+                    ["CONFIG", "SET", "latency-monitor-threshold", random.pick(["0", "1"])],
+                    ["CLIENT", "LIST"],
+                    ["ACL", "SETUSER", "default", random.pick(["-keys", "+keys"]), "+keys"],
+                    ["SCRIPT", "FLUSH"], ["CONFIG", "RESETSTAT"],
                     ["ACL", "SETUSER", "default", random.pick(["-lolwut", "+@all"])],
                 ]))
         case .snapshots:
@@ -141,7 +179,9 @@ extension Simulation {
 
     /// Notes what the disk holds before it is replaced.
     func keepFiles() {
-        if let snapshot = DataFiles.snapshot(on: primary.disk), !files.contains(where: { $0.files.snapshot == snapshot.snapshot }) {
+        if let snapshot = DataFiles.snapshot(on: primary.disk),
+            !files.contains(where: { $0.files.snapshot == snapshot.snapshot })
+        {
             files.append(("a snapshot", snapshot))
         }
         do {

@@ -39,7 +39,9 @@ final class Simulation {
         return ThreadTime.use(scheduler) {
             defer { (scheduler.actOutside, scheduler.afterTurn) = ({ nil }, { _ in }) }
             let simulation: Simulation
-            do { simulation = try Simulation(scenario, scheduler) } catch { return [Finding(.unanswered, "the node does not start: \(error)")] }
+            do { simulation = try Simulation(scenario, scheduler) } catch {
+                return [Finding(.unanswered, "the node does not start: \(error)")]
+            }
             simulation.history.check {
                 try simulation.prepare()
                 try simulation.work()
@@ -52,7 +54,8 @@ final class Simulation {
     private init(_ scenario: Scenario, _ scheduler: Scheduler) throws {
         var random = SimulatedRandom(seed: scenario.seed &* 5)
         var directives = [
-            "busy-reply-threshold": scenario[.busyReplies] ? "10" : "0", "hotkeys-min-rate": "1", "hotkeys-factor": "1",
+            "busy-reply-threshold": scenario[.busyReplies] ? "10" : "0", "hotkeys-min-rate": "1",
+            "hotkeys-factor": "1",
             "appendfsync": scenario[.fsyncAlways] ? "always" : "everysec", "auto-aof-rewrite-percentage": "0",
             "hotkeys-read-copies": scenario[.readCopies] ? "yes" : "no", "cluster-announce-ip": "10.0.0.1",
             "pipeline-order": scenario[.strictOrder] ? "strict" : "parallel", "value-compression-idle": "0",
@@ -60,7 +63,8 @@ final class Simulation {
             "maxmemory-policy": scenario[.largeReads] ? "allkeys-lru" : random.pick(Self.policies),
         ]
         let flags: [(Switch, String)] = [
-            (.cluster, "cluster-enabled"), (.corePorts, "core-ports"), (.aof, "appendonly"), (.compression, "value-compression"),
+            (.cluster, "cluster-enabled"), (.corePorts, "core-ports"), (.aof, "appendonly"),
+            (.compression, "value-compression"),
         ]
         for (name, directive) in flags where scenario[name] { directives[directive] = "yes" }
         primary = try Machine(seed: scenario.seed, cores: scenario.cores, directives: directives)
@@ -70,7 +74,8 @@ final class Simulation {
     }
 
     private static let policies = [
-        "noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-s3fifo", "allkeys-lrm", "volatile-lru",
+        "noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-s3fifo", "allkeys-lrm",
+        "volatile-lru",
         "volatile-lfu", "volatile-random", "volatile-ttl", "volatile-lrm",
     ]
 
@@ -91,24 +96,31 @@ final class Simulation {
         try wait(for: "the start") { [self] in primary.isServing }
         if scenario[.cluster] {
             try require("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
-            try wait(for: "the cluster") { [self] in try InfoFields(ask(admin, Request("CLUSTER", "INFO")))["cluster_state"] == "ok" }
+            try wait(for: "the cluster") { [self] in
+                try InfoFields(ask(admin, Request("CLUSTER", "INFO")))["cluster_state"] == "ok"
+            }
         }
         if scenario[.replica] { try addReplica() }
         if scenario[.messages] || scenario[.keyEvents] {
             let subscriber = connect()
             subscriber.isSubscriber = true
             try ask(subscriber, Request("SUBSCRIBE", "news"))
-            if scenario[.keyEvents] { try ask(connectSubscriber(), Request("SUBSCRIBE", "__keyevent@0__:set")) }
+            if scenario[.keyEvents] {
+                try ask(connectSubscriber(), Request("SUBSCRIBE", "__keyevent@0__:set"))
+            }
         }
         for _ in 0..<scenario.clients { try addWorker() }
         try fill()
-        (depthMax, pauseMicrosMax) = (scenario[.deepPipelines] ? 60 : random.pick([1, 4, 8]), random.pick([30, 300, 3000]))
+        (depthMax, pauseMicrosMax) = (
+            scenario[.deepPipelines] ? 60 : random.pick([1, 4, 8]), random.pick([30, 300, 3000])
+        )
     }
 
     func connect(to machine: Machine? = nil, mayUseCorePort: Bool = false) -> Client {
         let machine = machine ?? primary
         let listener: ListenerIndex = mayUseCorePort && scenario[.corePorts] ? .corePort : .main
-        let client = Client(clients.count, machine.connect(core: random.below(machine.cpus.count), listener: listener))
+        let client = Client(
+            clients.count, machine.connect(core: random.below(machine.cpus.count), listener: listener))
         clients.append(client)
         return client
     }
@@ -148,19 +160,25 @@ final class Simulation {
     func awaitReplica() throws {
         guard let replica else { return }
         try ask(replica.admin, Request("REPLICAOF", "10.0.0.1", "6379"))
-        try wait(for: "the replica's sync") { [self] in try info(from: replica.admin)["master_link_status"] == "up" }
+        try wait(for: "the replica's sync") { [self] in
+            try info(from: replica.admin)["master_link_status"] == "up"
+        }
     }
 
     /// Stores the first keys, and sets the limits so that they are soon reached.
     private func fill() throws {
         let strings = history.space.keys.indices.filter { history.space.keys[$0].family == .string }
         if scenario[.largeReads] {
-            for key in strings.prefix(12) { try ask(admin, generator.store(key, byteCount: 100_000, history)) }
+            for key in strings.prefix(12) {
+                try ask(admin, generator.store(key, byteCount: 100_000, history))
+            }
         }
         if scenario[.memoryLimit] || scenario[.keyGroup] {
             // No request names these, so no witness reports on them.
             let value = String(repeating: "x", count: 300)
-            for number in 0..<random.pick([0, 30, 300]) { send(Request("SET", "sfiller\(number)", value, "EX", "99999"), by: admin) }
+            for number in 0..<random.pick([0, 30, 300]) {
+                send(Request("SET", "sfiller\(number)", value, "EX", "99999"), by: admin)
+            }
             try ask(admin, Request("PING"))
         }
         if scenario[.readCopies] {
@@ -175,9 +193,14 @@ final class Simulation {
             try require("CONFIG", "SET", "key-group", "strings s max \(bytes)")
             history.memory.groupLimit = bytes
         }
-        guard scenario[.memoryLimit] || scenario[.largeReads], let used = Int(try info(from: admin)["used_memory"] ?? "") else { return }
+        guard scenario[.memoryLimit] || scenario[.largeReads],
+            let used = Int(try info(from: admin)["used_memory"] ?? "")
+        else { return }
         // Room for the buffers of requests that hold no copy of a value.
-        let room = scenario[.largeReads] ? used / 8 + 150_000 * (scenario.cores + scenario.clients) : random.pick([20_000, 100_000, 400_000]) * scale
+        let room =
+            scenario[.largeReads]
+            ? used / 8 + 150_000 * (scenario.cores + scenario.clients)
+            : random.pick([20_000, 100_000, 400_000]) * scale
         try require("CONFIG", "SET", "maxmemory", "\(used + room)")
         history.memory.limit = used + room
     }
@@ -187,7 +210,9 @@ final class Simulation {
     @discardableResult
     func ask(_ client: Client, _ request: Request) throws -> Reply? {
         send(request, by: client)
-        guard scheduler.run(atMostMillis: 20_000, until: { client.isIdle }) else { throw Finding(.unanswered, "\(request)") }
+        guard scheduler.run(atMostMillis: 20_000, until: { client.isIdle }) else {
+            throw Finding(.unanswered, "\(request)")
+        }
         return request.replies.last
     }
 

@@ -22,6 +22,7 @@ package enum MemcachedProtocol {
     package static func deadline(of exptime: Int64, now: Int64, lateMillis: Int64 = 0) -> Int64? {
         if exptime == 0 { return nil }
         if exptime < 0 { return now }
-        return exptime <= 30 * 86_400 ? now + lateMillis + exptime * 1000 : max(now, min(exptime, 1 << 40) * 1000)
+        return exptime <= 30 * 86_400
+            ? now + lateMillis + exptime * 1000 : max(now, min(exptime, 1 << 40) * 1000)
     }
 }

@@ -32,7 +32,11 @@ package struct CoreMemory {
 
     package var actions = Actions<Never, Request>()
     package private(set) var settings = MemorySettings() {
-        didSet { unpublishedBytesMax = settings.limit > 0 && coreCount > 1 ? growthStep(under: settings.limit) : Self.growthWorthNoting }
+        didSet {
+            unpublishedBytesMax =
+                settings.limit > 0 && coreCount > 1
+                ? growthStep(under: settings.limit) : Self.growthWorthNoting
+        }
     }
     package private(set) var unpublishedBytesMax = CoreMemory.growthWorthNoting
     /// For `maxmemory`.
@@ -116,10 +120,12 @@ package struct CoreMemory {
 
     /// See `Evictor.makeRoom`.
     package mutating func makeRoom(
-        _ bytes: Int, in scope: KeyScope = .all, mayWait: Bool = true, on shard: inout Shard, locks: some KeyLocks,
+        _ bytes: Int, in scope: KeyScope = .all, mayWait: Bool = true, on shard: inout Shard,
+        locks: some KeyLocks,
         at moment: Moment
     ) -> Room {
-        withEvictor(of: scope) { $0.makeRoom(bytes, mayWait: mayWait, on: &shard, locks: locks, at: moment) } ?? .made
+        withEvictor(of: scope) { $0.makeRoom(bytes, mayWait: mayWait, on: &shard, locks: locks, at: moment) }
+            ?? .made
     }
 
     /// Whether any core has a key that may go for a limit.
@@ -220,7 +226,9 @@ package struct CoreMemory {
 
     /// Whether `followGrowth` has something to do.
     @inline(__always)
-    package func hasGrown(_ shard: borrowing Shard) -> Bool { shard.usedBytes &+ clientBytes &- publishedBytes > unpublishedBytesMax }
+    package func hasGrown(_ shard: borrowing Shard) -> Bool {
+        shard.usedBytes &+ clientBytes &- publishedBytes > unpublishedBytesMax
+    }
 
     /// Between the writes of one turn. Cores that all grow fast would otherwise each take the room that was free at its start.
     @inline(__always)

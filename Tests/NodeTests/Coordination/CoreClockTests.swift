@@ -71,12 +71,15 @@ import Testing
         let mark = holds.mark
         let unfenced = holds.begin(at: Self.millis(15), isFenced: false)
         let last = holds.begin(at: Self.millis(20), isFenced: true)
-        #expect(grid.inboxes[0].fencedCount == 2 && holds.timeToExpire(at: Self.millis(30)) == Self.millis(10))
-        #expect(holds.timeOfWave(since: 0) == Self.millis(10) && holds.timeOfWave(since: mark) == Self.millis(20))
+        #expect(
+            grid.inboxes[0].fencedCount == 2 && holds.timeToExpire(at: Self.millis(30)) == Self.millis(10))
+        #expect(
+            holds.timeOfWave(since: 0) == Self.millis(10) && holds.timeOfWave(since: mark) == Self.millis(20))
         holds.end(last)
         #expect(holds.timeOfWave(since: mark) == nil)
         holds.end(first)
-        #expect(grid.inboxes[0].fencedCount == 0 && holds.timeToExpire(at: Self.millis(30)) == Self.millis(15))
+        #expect(
+            grid.inboxes[0].fencedCount == 0 && holds.timeToExpire(at: Self.millis(30)) == Self.millis(15))
         holds.end(unfenced)
         #expect(holds.isEmpty)
     }

@@ -9,9 +9,12 @@ import Testing
     private let setting = WallClockSetting()
 
     /// - Parameter heldUp: nanoseconds from the turn's reading of the monotonic clock to its look at the wall.
-    private func millis(after nanos: UInt64, _ clock: inout TurnClock, wall: Int64, heldUp: UInt64 = 0) -> Int64 {
+    private func millis(after nanos: UInt64, _ clock: inout TurnClock, wall: Int64, heldUp: UInt64 = 0)
+        -> Int64
+    {
         let instant = start.advanced(byNanoseconds: nanos)
-        return clock.read(at: instant, setting) { (wall, instant.advanced(byNanoseconds: heldUp)) } / 1_000_000
+        return clock.read(at: instant, setting) { (wall, instant.advanced(byNanoseconds: heldUp)) }
+            / 1_000_000
     }
 
     @Test func itGoesOnWithTheMonotonicClock() {
@@ -35,7 +38,9 @@ import Testing
     @Test func aThreadThatIsHeldUpBetweenItsReadingsKeepsItsTime() {
         var clock = TurnClock()
         _ = millis(after: 0, &clock, wall: wall)
-        #expect(millis(after: 100_000_000, &clock, wall: wall + 130_000_000, heldUp: 30_000_000) == 1_767_225_600_100)
+        #expect(
+            millis(after: 100_000_000, &clock, wall: wall + 130_000_000, heldUp: 30_000_000)
+                == 1_767_225_600_100)
         #expect(clock.setBackMillis == 0)
     }
 

@@ -30,7 +30,9 @@ struct CopyJudge {
         for (place, state) in new where states.updateValue(state, forKey: place) != nil && state != .absent {
             mayLackExpired.remove(place)
         }
-        var open = reference.places.filter { new[$0] != nil }.map { (place: $0, version: 0, cause: Request?.none) }
+        var open = reference.places.filter { new[$0] != nil }.map {
+            (place: $0, version: 0, cause: Request?.none)
+        }
         for request in included { open += request.versions.map { ($0.place, $0.version, request) } }
         while let (place, wanted, cause) = open.popLast() {
             let (versions, known) = (reference.versions[place] ?? [], earliest[place] ?? 0)
@@ -42,7 +44,8 @@ struct CopyJudge {
                     "\(name) has \(states[place] ?? .absent) in \(key) of database \(place.database), where it needs \(needed.state) "
                         + "or a later state. That was written by \((needed.request ?? cause).map { "\($0)" } ?? "nobody")"
                         + (included.isEmpty ? "" : ". Its client has its reply")
-                        + block.suffix(8).map { "\n  after " + $0.map(\.summary).joined(separator: " ") }.joined())
+                        + block.suffix(8).map { "\n  after " + $0.map(\.summary).joined(separator: " ") }
+                        .joined())
             }
             earliest[place] = found
             for version in versions[(known + 1)..<(found + 1)] {
@@ -71,14 +74,17 @@ struct CopyJudge {
         var all: [Place: KeyState] = [:]
         for place in reference.places {
             let key = reference.space.keys[place.key]
-            all[place] = machine.cpus[machine.owner(of: key.name)].core.state.shard.state(of: key, in: place.database)
+            all[place] = machine.cpus[machine.owner(of: key.name)].core.state.shard.state(
+                of: key, in: place.database)
         }
         try take(all)
     }
 
     /// Loads a snapshot, and replays the increments block by block.
     /// - Parameter acknowledged: writes, and how much of the only increment was written when their replies came.
-    mutating func take(_ files: DataFiles, acknowledged: [(request: Request, bytes: Int)] = []) throws(Finding) {
+    mutating func take(_ files: DataFiles, acknowledged: [(request: Request, bytes: Int)] = [])
+        throws(Finding)
+    {
         var acknowledged = acknowledged[...]
         var shard = Machine.makeShard()
         do throws(RDBReader.Failure) {
@@ -102,13 +108,16 @@ struct CopyJudge {
             default:
                 let reply = shard.run(command, in: database, flags: .replays)
                 guard reply.errorCode == nil else {
-                    throw Finding(.copy, "\(name) has `\(command.map(\.summary))`, which answers \(reply.summary)")
+                    throw Finding(
+                        .copy, "\(name) has `\(command.map(\.summary))`, which answers \(reply.summary)")
                 }
                 words.formUnion(command.dropFirst().filter { $0.count < 20 })
                 isForAll = isForAll || ["flushall", "flushdb", "swapdb", "command"].contains(commandName)
             }
             guard !isInTransaction else { continue }
-            try take(reference.places.filter { isForAll || words.contains(reference.space.keys[$0.key].name) }, of: &shard)
+            try take(
+                reference.places.filter { isForAll || words.contains(reference.space.keys[$0.key].name) },
+                of: &shard)
             (words, isForAll) = ([], false)
         }
         try take([:], including: acknowledged.map(\.request))
@@ -116,7 +125,9 @@ struct CopyJudge {
 
     private mutating func take(_ places: [Place], of shard: inout Shard) throws(Finding) {
         var new: [Place: KeyState] = [:]
-        for place in places { new[place] = shard.state(of: reference.space.keys[place.key], in: place.database) }
+        for place in places {
+            new[place] = shard.state(of: reference.space.keys[place.key], in: place.database)
+        }
         try take(new)
     }
 
@@ -147,7 +158,11 @@ struct CopyJudge {
                 let words = (try? Reply(file.span.raw.extracting(start..<start + length)))?.elements
             else { break }
             start += length
-            commands.append((words.map { word -> [UInt8] in if case .bulk(let bytes) = word { bytes } else { [] } }, start))
+            commands.append(
+                (
+                    words.map { word -> [UInt8] in if case .bulk(let bytes) = word { bytes } else { [] } },
+                    start
+                ))
         }
         return commands
     }
@@ -165,7 +180,8 @@ struct DataFiles {
     /// How much of the first increment has been written, if that is known to be so many bytes at least. Zeros follow.
     static func writtenBytes(on disk: SimulatedDisk, atLeast known: Int) -> Int {
         var end = known
-        while let piece = try? disk.read("\(workingFolder())/appendonlydir/appendonly.aof.1.incr.aof", from: end, count: 1024),
+        while let piece = try? disk.read(
+            "\(workingFolder())/appendonlydir/appendonly.aof.1.incr.aof", from: end, count: 1024),
             let last = piece.lastIndex(where: { $0 != 0 })
         {
             end += last + 1
@@ -176,9 +192,12 @@ struct DataFiles {
     /// Nil while there is no manifest.
     static func aof(on disk: SimulatedDisk) throws -> DataFiles? {
         let folder = "\(workingFolder())/appendonlydir"
-        guard let manifest = try? disk.read("\(folder)/appendonly.aof.manifest", from: 0, count: .max) else { return nil }
+        guard let manifest = try? disk.read("\(folder)/appendonly.aof.manifest", from: 0, count: .max) else {
+            return nil
+        }
         var files = DataFiles()
-        for line in String(decoding: manifest, as: UTF8.self).split(separator: "\n") where line.hasPrefix("file ") {
+        for line in String(decoding: manifest, as: UTF8.self).split(separator: "\n")
+        where line.hasPrefix("file ") {
             let words = line.split(separator: " ")
             guard words[5] != "h" else { continue }
             let bytes = try disk.read("\(folder)/\(words[1])", from: 0, count: .max)

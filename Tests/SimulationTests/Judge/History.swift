@@ -56,7 +56,9 @@ final class History {
 
     /// Reports what `body` throws.
     func check(_ body: () throws -> Void) {
-        do { try body() } catch { report(error as? Finding ?? Finding(.copy, "the simulated disk has failed: \(error)")) }
+        do { try body() } catch {
+            report(error as? Finding ?? Finding(.copy, "the simulated disk has failed: \(error)"))
+        }
     }
 
     // MARK: Clients
@@ -69,8 +71,11 @@ final class History {
             let first = random.below(choices)
             let isSpelled = (0..<choices).contains { attempt in
                 let mask = 1 + (first + attempt) % choices
-                operation.words[0] = name.enumerated().map { mask >> $0 & 1 == 1 && (65...90).contains($1) ? $1 | 32 : $1 }
-                return operation.words[0] != name && spellings(of: operation).allSatisfy { operations[$0] == nil }
+                operation.words[0] = name.enumerated().map {
+                    mask >> $0 & 1 == 1 && (65...90).contains($1) ? $1 | 32 : $1
+                }
+                return operation.words[0] != name
+                    && spellings(of: operation).allSatisfy { operations[$0] == nil }
             }
             guard isSpelled else {
                 forget(all[..<count])
@@ -82,7 +87,9 @@ final class History {
     }
 
     private func spellings(of operation: Operation) -> [Spelling] {
-        (operation.keys.isEmpty ? [nil] : operation.keys.map { $0 }).map { Spelling(name: operation.words[0], key: $0) }
+        (operation.keys.isEmpty ? [nil] : operation.keys.map { $0 }).map {
+            Spelling(name: operation.words[0], key: $0)
+        }
     }
 
     private func forget(_ all: some Sequence<Operation>) {
@@ -107,7 +114,9 @@ final class History {
     fileprivate func note(_ command: WitnessedCommand, on core: Int, _ shard: borrowing Shard) {
         scheduler.payForCommand()
         let keys = command.keys.compactMap { space.numbers[$0] }
-        let operation = keys.isEmpty && !command.keys.isEmpty ? nil : operations[Spelling(name: command.name, key: keys.first)]
+        let operation =
+            keys.isEmpty && !command.keys.isEmpty
+            ? nil : operations[Spelling(name: command.name, key: keys.first)]
         let request = operation.flatMap { owners[ObjectIdentifier($0)] }
         memory.sample(shard, of: core, before: request)
         scheduler.running?.owedNanos += request?.costNanos ?? 500
@@ -121,9 +130,13 @@ final class History {
         judgeTime(of: command, operation, request, on: used)
         operation.time = (command.now, command.lateMillis)
         for key in used {
-            if command.way == .visit || request.mayBlock { accesses[key].removeAll { $0.request === request } }
+            if command.way == .visit || request.mayBlock {
+                accesses[key].removeAll { $0.request === request }
+            }
             // A key that had expired by the request's time may be removed while the request holds it.
-            if let last = accesses[key].last, case .removal(_, _, let deadline?) = last.request.form, deadline < command.now {
+            if let last = accesses[key].last, case .removal(_, _, let deadline?) = last.request.form,
+                deadline < command.now
+            {
                 accesses[key].removeLast()
                 insert(last.request, before: request, on: key)
             }
@@ -138,13 +151,19 @@ final class History {
         removal.ranAt = nextEvent()
         removals.append(removal)
         if let deadline {
-            if deadline.rawValue >= clockRange(since: (scheduler.monotonic, scheduler.wallMillis)).upperBound {
-                report(Finding(.early, "\(name.summary) with the deadline \(deadline.rawValue) at \(scheduler.wallMillis)"))
+            if deadline.rawValue >= clockRange(since: (scheduler.monotonic, scheduler.wallMillis)).upperBound
+            {
+                report(
+                    Finding(
+                        .early,
+                        "\(name.summary) with the deadline \(deadline.rawValue) at \(scheduler.wallMillis)"))
             }
             expired[key] = (deadline, scheduler.monotonic)
         }
         // The command that has found it expired comes after it.
-        insert(removal, before: deadline != nil && scheduler.running?.owedNanos ?? 0 > 0 ? running : nil, on: key)
+        insert(
+            removal, before: deadline != nil && scheduler.running?.owedNanos ?? 0 > 0 ? running : nil, on: key
+        )
     }
 
     /// Adds a removal to a key's history: at the end, or before the request that is there.
@@ -155,7 +174,9 @@ final class History {
 
     // MARK: Time
 
-    private func judgeTime(of command: WitnessedCommand, _ operation: Operation, _ request: Request, on keys: [Int]) {
+    private func judgeTime(
+        of command: WitnessedCommand, _ operation: Operation, _ request: Request, on keys: [Int]
+    ) {
         // A flush looks at no deadline.
         if operation.template.isForWholeShards, operation.template.writes { return }
         let (now, start) = (command.now.rawValue, command.now.rawValue + Int64(command.lateMillis))
@@ -166,18 +187,25 @@ final class History {
         if start > clock.upperBound { fail(.early, "while the clock says \(scheduler.wallMillis)") }
         if now < clock.lowerBound - 1 { fail(.stale, "but was sent at \(request.sent.wallMillis)") }
         for other in request.operations where !request.mayBlock {
-            guard let time = other.time, !(other.template.isForWholeShards && other.template.writes) else { continue }
+            guard let time = other.time, !(other.template.isForWholeShards && other.template.writes) else {
+                continue
+            }
             if time.now != command.now || other !== operation && time.lateMillis != command.lateMillis {
                 fail(.oneTime, "and has run at \(time.now.rawValue)+\(time.lateMillis)")
             }
         }
-        if case .command = request.form, operation.keys.count == 1, operation.template.writes, !request.mayBlock {
+        if case .command = request.form, operation.keys.count == 1, operation.template.writes,
+            !request.mayBlock
+        {
             let stalled = Int64((scheduler.running?.stalledNanos ?? 0) / 1_000_000)
             let present = clockRange(since: (scheduler.monotonic, scheduler.wallMillis)).lowerBound
-            if start < present - stalled - Self.lagMillisMax { fail(.ttl, "while the clock says \(scheduler.wallMillis)") }
+            if start < present - stalled - Self.lagMillisMax {
+                fail(.ttl, "while the clock says \(scheduler.wallMillis)")
+            }
         }
         for key in keys {
-            guard let (deadline, at) = expired[key], command.now <= deadline, steps(since: min(at, request.sent.instant)).isEmpty
+            guard let (deadline, at) = expired[key], command.now <= deadline,
+                steps(since: min(at, request.sent.instant)).isEmpty
             else { continue }
             fail(.early, "but \(space.keys[key].name.summary) has gone for its deadline \(deadline.rawValue)")
         }
@@ -189,7 +217,9 @@ final class History {
 
     /// The times that a core may have read from the wall clock since an instant.
     private func clockRange(since start: (instant: Instant, wallMillis: Int64)) -> ClosedRange<Int64> {
-        var (low, high) = (min(start.wallMillis, scheduler.wallMillis), max(start.wallMillis, scheduler.wallMillis))
+        var (low, high) = (
+            min(start.wallMillis, scheduler.wallMillis), max(start.wallMillis, scheduler.wallMillis)
+        )
         for step in steps(since: start.instant) {
             let passed = Int64(scheduler.monotonic.nanoseconds(since: step.at) / 1_000_000) + 1
             (low, high) = (min(low, step.from, step.to), max(high, step.from + passed, step.to + passed))
@@ -205,7 +235,9 @@ final class Witness: ShardWitness {
 
     init(_ history: History, core: Int) { (self.history, self.core) = (history, core) }
 
-    func willRun(_ command: WitnessedCommand, on shard: borrowing Shard) { history.note(command, on: core, shard) }
+    func willRun(_ command: WitnessedCommand, on shard: borrowing Shard) {
+        history.note(command, on: core, shard)
+    }
 
     func willRemove(_ key: [UInt8], in database: Int, deadline: UnixMillis?) {
         history.noteRemoval(of: key, in: database, deadline: deadline)

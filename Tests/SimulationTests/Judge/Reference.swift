@@ -9,7 +9,9 @@ struct KeyState: Equatable, CustomStringConvertible {
 
     static let absent = KeyState()
 
-    var description: String { contents.isEmpty ? "nothing" : "\(Reply.array(contents).summary) until \(deadline)" }
+    var description: String {
+        contents.isEmpty ? "nothing" : "\(Reply.array(contents).summary) until \(deadline)"
+    }
 }
 
 /// A key of one database.
@@ -22,7 +24,8 @@ extension Shard {
     /// Runs a command without a node.
     @discardableResult
     mutating func run(
-        _ words: [[UInt8]], in database: Int, at now: UnixMillis = UnixMillis(rawValue: 1), lateMillis: Int32 = 0,
+        _ words: [[UInt8]], in database: Int, at now: UnixMillis = UnixMillis(rawValue: 1),
+        lateMillis: Int32 = 0,
         flags: CallFlags = [], version: RESPVersion = .v2
     ) -> Reply {
         var (bytes, ranges) = ([UInt8](), [ArgumentRange]())
@@ -31,13 +34,16 @@ extension Shard {
             bytes += word
         }
         let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
-        guard let command = TagRequest.isRecord(arguments) ? .tagApply : CommandTable.find(arguments[0]) else {
+        guard let command = TagRequest.isRecord(arguments) ? .tagApply : CommandTable.find(arguments[0])
+        else {
             return .error(Array("ERR unknown command".utf8))
         }
         let first = Int(CommandTable.profile(of: command).keys.first)
         let call = Call(
-            command, arguments, hash: hash(arguments[first < words.count ? first : 0]), database: DatabaseIndex(number: database),
-            now: now, lateMillis: lateMillis, flags: flags, stringLengthMax: 512 << 20, databaseCount: 16, maxMemory: 0)
+            command, arguments, hash: hash(arguments[first < words.count ? first : 0]),
+            database: DatabaseIndex(number: database),
+            now: now, lateMillis: lateMillis, flags: flags, stringLengthMax: 512 << 20, databaseCount: 16,
+            maxMemory: 0)
         var reply = ReplyWriter(version: version)
         Executor.execute(call, on: &self, reply: &reply)
         return (try? Reply(reply.buffer.bytes)) ?? .error(Array("ERR the command has written no reply".utf8))
@@ -45,7 +51,9 @@ extension Shard {
 
     /// Reads at a time at which nothing has expired.
     mutating func state(of key: KeySpace.Key, in database: Int) -> KeyState {
-        func ask(_ name: String, _ rest: [[UInt8]] = []) -> Reply { run([Array(name.utf8), key.name] + rest, in: database) }
+        func ask(_ name: String, _ rest: [[UInt8]] = []) -> Reply {
+            run([Array(name.utf8), key.name] + rest, in: database)
+        }
         func ask(_ name: String, with rest: String...) -> Reply { ask(name, rest.map { Array($0.utf8) }) }
         let type = ask("TYPE")
         var contents = [type]
@@ -63,13 +71,17 @@ extension Shard {
             }
             if contents.count == 1 { return .absent }
         }
-        guard case .integer(let deadline) = ask("PEXPIRETIME") else { preconditionFailure("a deadline is a number") }
+        guard case .integer(let deadline) = ask("PEXPIRETIME") else {
+            preconditionFailure("a deadline is a number")
+        }
         return KeyState(contents: contents, deadline: deadline)
     }
 }
 
 extension Reply {
-    var unordered: Reply { elements.map { .array($0.map { ($0.summary, $0) }.sorted { $0.0 < $1.0 }.map(\.1)) } ?? self }
+    var unordered: Reply {
+        elements.map { .array($0.map { ($0.summary, $0) }.sorted { $0.0 < $1.0 }.map(\.1)) } ?? self
+    }
 }
 
 /// Replays a serial history on one shard without any feature, and compares the replies. It keeps each state that a key has had.
@@ -99,7 +111,9 @@ final class Reference {
 
     init(_ space: KeySpace, databaseCount: Int) {
         self.space = space
-        places = (0..<databaseCount).flatMap { database in space.keys.indices.map { Place(key: $0, database: database) } }
+        places = (0..<databaseCount).flatMap { database in
+            space.keys.indices.map { Place(key: $0, database: database) }
+        }
         for place in places { versions[place] = [Version(state: .absent)] }
     }
 
@@ -107,13 +121,17 @@ final class Reference {
         if case .removal(let key, let database, let deadline) = request.form {
             let place = Place(key: key, database: database)
             let name = space.keys[key].name
-            guard deadline == nil || shard.run([Array("PEXPIRETIME".utf8), name], in: database) == .integer(deadline?.rawValue ?? 0)
+            guard
+                deadline == nil
+                    || shard.run([Array("PEXPIRETIME".utf8), name], in: database)
+                        == .integer(deadline?.rawValue ?? 0)
             else { return }
             shard.run([Array("DEL".utf8), name], in: database)
             return try noteChanges(by: request, among: [place])
         }
         guard let client = request.client else { return }
-        if let (watch, key) = request.watch, changedBySentAt[Place(key: key, database: client.database)] ?? 0 > watch.answeredAt,
+        if let (watch, key) = request.watch,
+            changedBySentAt[Place(key: key, database: client.database)] ?? 0 > watch.answeredAt,
             watch.replies.last?.errorCode == nil
         {
             throw Finding(.reply, "\(request) has run although its watched key has changed")
@@ -121,20 +139,27 @@ final class Reference {
         for (operation, reply) in zip(request.operations, try request.repliesByOperation()) {
             try replay(operation, of: request, client, reply: reply)
         }
-        if case .command = request.form, request.operations[0].template.command == .get, client.version == .v3 {
-            trackedReads[Place(key: request.operations[0].keys[0], database: client.database), default: []].append(request)
+        if case .command = request.form, request.operations[0].template.command == .get, client.version == .v3
+        {
+            trackedReads[Place(key: request.operations[0].keys[0], database: client.database), default: []]
+                .append(request)
         }
         let written = request.operations.filter(\.template.writes)
         let isForAll = written.contains { $0.template.isForWholeShards }
-        try noteChanges(by: request, among: places.filter { place in isForAll || written.contains { $0.keys.contains(place.key) } })
+        try noteChanges(
+            by: request,
+            among: places.filter { place in isForAll || written.contains { $0.keys.contains(place.key) } })
     }
 
     /// - Parameter reply: nil if the client has left.
-    private func replay(_ operation: Operation, of request: Request, _ client: Client, reply: Reply?) throws(Finding) {
+    private func replay(_ operation: Operation, of request: Request, _ client: Client, reply: Reply?)
+        throws(Finding)
+    {
         if reply?.errorCode.map(Request.refusals.contains) == true { return }
         guard let time = operation.time else {
             guard operation.template.isChecked, let reply else { return }
-            throw Finding(.reply, "\(request): no shard has run the command that has answered \(reply.summary)")
+            throw Finding(
+                .reply, "\(request): no shard has run the command that has answered \(reply.summary)")
         }
         var (words, expected) = (operation.words, reply)
         if request.mayBlock, reply == .null { return }
@@ -146,12 +171,15 @@ final class Reference {
         }
         // Reads commute, so none may remove what an earlier one has found.
         shard.keepsExpired = !operation.template.writes
-        let found = shard.run(words, in: client.database, at: time.now, lateMillis: time.lateMillis, version: client.version)
+        let found = shard.run(
+            words, in: client.database, at: time.now, lateMillis: time.lateMillis, version: client.version)
         shard.keepsExpired = false
         guard let expected, operation.template.isChecked else { return }
         if let code = found.errorCode, code == expected.errorCode { return }
-        guard operation.template.isUnordered ? found.unordered == expected.unordered : found == expected else {
-            throw Finding(.reply, "\(request): \(operation.template.words[0]) should have answered \(found.summary)")
+        guard operation.template.isUnordered ? found.unordered == expected.unordered : found == expected
+        else {
+            throw Finding(
+                .reply, "\(request): \(operation.template.words[0]) should have answered \(found.summary)")
         }
     }
 
@@ -163,9 +191,13 @@ final class Reference {
             changed.append((place, versions[place]?.count ?? 0))
             versions[place]?.append(Version(state: state, request: request))
             changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt)
-            for read in trackedReads.removeValue(forKey: place) ?? [] where !request.operations.contains(where: { $0.template.isForWholeShards }) {
-                let told = [[], space.keys[place.key].name].compactMap { read.client?.invalidatedAt[$0] }.max() ?? 0
-                guard told > read.sentAt else { throw Finding(.message, "\(read) was tracked, and \(request) has changed the key") }
+            for read in trackedReads.removeValue(forKey: place) ?? []
+            where !request.operations.contains(where: { $0.template.isForWholeShards }) {
+                let told =
+                    [[], space.keys[place.key].name].compactMap { read.client?.invalidatedAt[$0] }.max() ?? 0
+                guard told > read.sentAt else {
+                    throw Finding(.message, "\(read) was tracked, and \(request) has changed the key")
+                }
             }
         }
         request.versions = changed

@@ -8,7 +8,9 @@ extension CoreState {
     /// What a core at rest must not hold.
     var leftOvers: [String] {
         var found: [String] = []
-        func check(_ isFine: Bool, _ name: String) { if !isFine { found.append("core \(id.index) has \(name)") } }
+        func check(_ isFine: Bool, _ name: String) {
+            if !isFine { found.append("core \(id.index) has \(name)") }
+        }
         check(ordering.locks.isIdle, "locks")
         check(ordering.holds.isEmpty, "a hold on its time")
         check(node.mail.inboxes[id.index].fencedCount == 0, "a count of fenced work that is not 0")
@@ -50,12 +52,16 @@ struct InfoFields {
     /// As in Redis, -1 in these says that there is no such time or offset.
     private static let mayBeUnset = ["_time_sec", "_offset", "_seconds", "_seconds_ago"]
     /// Differences to the memory of the process, which all simulated nodes share.
-    private static let differences = ["_frag_bytes", "_rss_bytes", "rss_overhead_bytes", "mem_fragmentation_bytes"]
+    private static let differences = [
+        "_frag_bytes", "_rss_bytes", "rss_overhead_bytes", "mem_fragmentation_bytes",
+    ]
 
     func judge() throws(Finding) {
         for (name, value) in fields where value.hasPrefix("-") && Double(value) != nil {
             if value == "-1", Self.mayBeUnset.contains(where: name.hasSuffix) { continue }
-            guard Self.differences.contains(where: name.hasSuffix) else { throw Finding(.gauge, "\(name) is \(value)") }
+            guard Self.differences.contains(where: name.hasSuffix) else {
+                throw Finding(.gauge, "\(name) is \(value)")
+            }
         }
     }
 }

@@ -15,7 +15,9 @@ struct SerialOrder {
 
         var keysUsed: [ObjectIdentifier: [Int]] = [:]
         for (key, all) in history.accesses.enumerated() {
-            let accesses = all.filter { numbers[ObjectIdentifier($0.request)] != nil && $0.request.depends(on: key, history.space) }
+            let accesses = all.filter {
+                numbers[ObjectIdentifier($0.request)] != nil && $0.request.depends(on: key, history.space)
+            }
             followConflicts(accesses, reason: "on \(history.space.keys[key].name.summary)")
             var known = Int.max
             for access in accesses.reversed() {
@@ -28,7 +30,8 @@ struct SerialOrder {
     }
 
     private mutating func require(_ first: Request?, before second: Request, _ reason: String) {
-        guard let first, first !== second, let from = numbers[ObjectIdentifier(first)], let to = numbers[ObjectIdentifier(second)]
+        guard let first, first !== second, let from = numbers[ObjectIdentifier(first)],
+            let to = numbers[ObjectIdentifier(second)]
         else { return }
         earlier[to].append((from, reason))
     }
@@ -47,7 +50,9 @@ struct SerialOrder {
     }
 
     /// A connection's requests for one key keep their order. Whoever knows of one of its writes or messages finds the writes before it.
-    private mutating func followConnection(_ client: Client, keysUsed: [ObjectIdentifier: [Int]], isStrict: Bool) {
+    private mutating func followConnection(
+        _ client: Client, keysUsed: [ObjectIdentifier: [Int]], isStrict: Bool
+    ) {
         var latest: [Int: Request] = [:]
         for request in client.requests where numbers[ObjectIdentifier(request)] != nil {
             for key in isStrict ? [0] : keysUsed[ObjectIdentifier(request)] ?? [] {
@@ -70,7 +75,8 @@ struct SerialOrder {
         func obstacle(to number: Int) -> (number: Int, reason: String)? {
             if let found = earlier[number].first(where: { !isDone[$0.number] }) { return found }
             let due = requests[byDue[firstDue]].dueAt
-            return due < requests[number].sentAt ? (byDue[firstDue], "in real time: clients knew of it at #\(due)") : nil
+            return due < requests[number].sentAt
+                ? (byDue[firstDue], "in real time: clients knew of it at #\(due)") : nil
         }
         while let first = open.first {
             while isDone[byDue[firstDue]] { firstDue += 1 }
@@ -80,7 +86,9 @@ struct SerialOrder {
                     let start = path.firstIndex { $0.number == next.number }
                     path.append(next)
                     guard let start else { continue }
-                    let lines = path[(start + 1)...].map { "\n  comes after (\($0.reason))\n\(requests[$0.number])" }
+                    let lines = path[(start + 1)...].map {
+                        "\n  comes after (\($0.reason))\n\(requests[$0.number])"
+                    }
                     throw Finding(.order, "\n\(requests[next.number])" + lines.joined())
                 }
                 preconditionFailure("every request that is left has an obstacle")

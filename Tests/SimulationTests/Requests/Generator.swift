@@ -56,10 +56,15 @@ struct Generator {
         if scenario[.largeReads] { chosen = Template.reads }
         for template in chosen { templates += repeatElement(template, count: random.once(in: 10) ? 12 : 1) }
 
-        let (tagCount, perFamily) = (scenario[.oneTag] ? 1 : scenario[.cluster] ? 4 : 50, random.pick([2, 3, 5, 8]))
-        for family in Set(chosen.flatMap(\.families)).union(families).sorted(by: { $0.rawValue < $1.rawValue }) {
+        let (tagCount, perFamily) = (
+            scenario[.oneTag] ? 1 : scenario[.cluster] ? 4 : 50, random.pick([2, 3, 5, 8])
+        )
+        for family in Set(chosen.flatMap(\.families)).union(families).sorted(by: { $0.rawValue < $1.rawValue }
+        ) {
             let isMany = family == .string && (hasLimit || scenario[.largeReads]) && random.once(in: 2)
-            for _ in 0..<(isMany ? 40 : perFamily) { space.add(family, tag: random.below(tagCount), on: machine) }
+            for _ in 0..<(isMany ? 40 : perFamily) {
+                space.add(family, tag: random.below(tagCount), on: machine)
+            }
         }
         (self.scenario, self.random) = (scenario, random)
     }
@@ -67,7 +72,9 @@ struct Generator {
     private static func allows(_ template: Template, _ scenario: Scenario) -> Bool {
         let needsDatabases = template.words.contains("#db") || template.command == .swapdb
         if needsDatabases, !scenario[.twoDatabases] { return false }
-        if template.isForWholeShards, !scenario[.wholeShards] || scenario[.cluster] || scenario[.corePorts] { return false }
+        if template.isForWholeShards, !scenario[.wholeShards] || scenario[.cluster] || scenario[.corePorts] {
+            return false
+        }
         // Only their replies say what they have done.
         if template.blocks || template.command == .spop, scenario[.leavingClients] { return false }
         return !template.blocks || scenario[.blocking]
@@ -90,15 +97,19 @@ struct Generator {
             let template = isHot ? Self.get : random.pick(templates)
             // Such a command is refused there, or asks one shard after the other.
             if template.isForWholeShards, isScript || isTransaction && !template.isChecked { continue }
-            operations += operation(template, key: isHot ? hotKey : nil, wallMillis: wallMillis).map { [$0] } ?? []
+            operations +=
+                operation(template, key: isHot ? hotKey : nil, wallMillis: wallMillis).map { [$0] } ?? []
         }
         let watched = isTransaction && scenario[.watches] && random.once(in: 2) ? key(of: nil) : nil
-        if let watched { operations += operation(Self.exists, key: watched, wallMillis: 0).map { [$0] } ?? [] }
+        if let watched {
+            operations += operation(Self.exists, key: watched, wallMillis: 0).map { [$0] } ?? []
+        }
         guard !operations.isEmpty, history.spell(operations, &random) else { return [] }
         guard isTransaction else { return [isScript ? script(operations) : command(operations[0])] }
 
         let request = Request(
-            .transaction, operations, wire: [[Array("MULTI".utf8)]] + operations.map(\.words) + [[Array("EXEC".utf8)]])
+            .transaction, operations,
+            wire: [[Array("MULTI".utf8)]] + operations.map(\.words) + [[Array("EXEC".utf8)]])
         request.costNanos = cost()
         guard let watched else { return [request] }
         let watch = Request(.other, wire: [[Array("WATCH".utf8), space.keys[watched].name]])
@@ -139,7 +150,9 @@ struct Generator {
             calls.append("redis.pcall(\(terms.joined(separator: ",")))")
         }
         if hidesKeys { keys = [Array("other{\(space.keys[operations[0].keys[0]].tag)}".utf8)] }
-        let head = ["EVAL", "return {\(calls.joined(separator: ","))}", "\(keys.count)"].map { Array($0.utf8) }
+        let head = ["EVAL", "return {\(calls.joined(separator: ","))}", "\(keys.count)"].map {
+            Array($0.utf8)
+        }
         let request = Request(.script, operations, wire: [head + keys + arguments])
         let isSlow = scenario[.slowScripts] && random.once(in: 10)
         request.costNanos = isSlow ? UInt64(3_000_000 + random.below(12_000_000)) : cost()
@@ -148,7 +161,8 @@ struct Generator {
 
     private mutating func cost() -> UInt64 {
         let nanos = UInt64(300 + random.below(2000))
-        return scenario[.slowCommands] && random.once(in: 40) ? nanos * random.pick([300, 3000, 10_000]) : nanos
+        return scenario[.slowCommands] && random.once(in: 40)
+            ? nanos * random.pick([300, 3000, 10_000]) : nanos
     }
 
     // MARK: Words

@@ -16,7 +16,8 @@ final class Operation {
 
     func writes(_ key: Int) -> Bool {
         template.writes
-            && (template.isForWholeShards || zip(keys, keyPlaces).contains { $0 == key && template.words[$1].last?.isLowercase == true })
+            && (template.isForWholeShards
+                || zip(keys, keyPlaces).contains { $0 == key && template.words[$1].last?.isLowercase == true })
     }
 
     init(_ template: Template, words: [[UInt8]], keys: [Int], keyPlaces: [Int]) {
@@ -78,12 +79,15 @@ final class Request: CustomStringConvertible {
 
     var description: String {
         if case .removal(let key, let database, let deadline) = form {
-            return "the \(deadline == nil ? "eviction" : "expiry") of key number \(key) in database \(database)"
+            return
+                "the \(deadline == nil ? "eviction" : "expiry") of key number \(key) in database \(database)"
         }
         let all = operations.isEmpty ? wire : operations.map(\.words)
         let commands = all.map { $0.map(\.summary).joined(separator: " ") }.joined(separator: "; ")
-        let time = operations.lazy.compactMap(\.time).first.map { " at \($0.now.rawValue)+\($0.lateMillis)" } ?? ""
+        let time =
+            operations.lazy.compactMap(\.time).first.map { " at \($0.now.rawValue)+\($0.lateMillis)" } ?? ""
         let answer = replies.last.map { "answered #\(answeredAt): \($0.summary)" } ?? "not answered"
-        return "client \(client?.number ?? -1)'s \(form) `\(commands)` (sent #\(sentAt), ran #\(ranAt == .max ? 0 : ranAt)\(time), \(answer))"
+        return
+            "client \(client?.number ?? -1)'s \(form) `\(commands)` (sent #\(sentAt), ran #\(ranAt == .max ? 0 : ranAt)\(time), \(answer))"
     }
 }

@@ -18,14 +18,18 @@ struct Template: Sendable {
         (isUnordered, isChecked) = (text.hasPrefix("~"), !text.hasPrefix("?"))
         words = text.drop { "~?".contains($0) }.split(separator: " ").map(String.init)
         let name = Array(words[0].utf8)
-        guard let found = CommandTable.find(name.span.raw) else { preconditionFailure("no such command: \(text)") }
+        guard let found = CommandTable.find(name.span.raw) else {
+            preconditionFailure("no such command: \(text)")
+        }
         let profile = CommandTable.profile(of: found)
         (command, writes) = (found, profile.flags.contains(.write))
         blocks = profile.flags.contains(.blocking) && found != .xread && found != .xreadgroup
         isForWholeShards = words.contains("BY") || !words.contains { $0.hasPrefix("$") }
     }
 
-    var families: [Family] { words.compactMap { $0.hasPrefix("$") ? Family(rawValue: $0.dropFirst().lowercased()) : nil } }
+    var families: [Family] {
+        words.compactMap { $0.hasPrefix("$") ? Family(rawValue: $0.dropFirst().lowercased()) : nil }
+    }
 }
 
 /// Keys that are meant for one type. Their names begin with this letter.
@@ -99,14 +103,21 @@ extension Template {
 
     /// The commands that `Generator` and `Simulation` send without a template.
     static let sentOtherwise: [CommandID] = [
-        .multi, .exec, .watch, .eval, .publish, .subscribe, .select, .hello, .ping, .client, .config, .acl, .info,
+        .multi, .exec, .watch, .eval, .publish, .subscribe, .select, .hello, .ping, .client, .config, .acl,
+        .info,
         .bgsave, .bgrewriteaof, .script, .replicaof, .cluster, .wait, .waitaof, .psync, .replconf, .tagApply,
     ]
 
     /// The commands that no run sends, and why.
     static let excused: [(commands: [CommandID], reason: String)] = [
-        ([.cas, .leaseSet, .leaseRelease, .leaseVoid], "they need a version or token, which each shard counts for itself"),
-        ([.mcstore, .mcflush, .mcstats], "the node knows them by the spelling that the Memcached port gives them"),
+        (
+            [.cas, .leaseSet, .leaseRelease, .leaseVoid],
+            "they need a version or token, which each shard counts for itself"
+        ),
+        (
+            [.mcstore, .mcflush, .mcstats],
+            "the node knows them by the spelling that the Memcached port gives them"
+        ),
         (
             [.evalRO, .evalsha, .evalshaRO, .fcall, .fcallRO, .function],
             "they differ from EVAL only in how the script is found"
@@ -116,14 +127,21 @@ extension Template {
             "their messages travel as those of PUBLISH"
         ),
         (
-            [.asking, .migrate, .restoreAsking, .restorePiece, .trimslots, .readonly, .readwrite, .clusterscan, .failover],
+            [
+                .asking, .migrate, .restoreAsking, .restorePiece, .trimslots, .readonly, .readwrite,
+                .clusterscan, .failover,
+            ],
             "they need several primaries or a change of role, as in SimulatedClusterTests and SimulatedMigrationTests"
         ),
-        ([.region, .regionApply, .regionMerge], "regions converge without a serial history: see SimulatedRegionTests"),
+        (
+            [.region, .regionApply, .regionMerge],
+            "regions converge without a serial history: see SimulatedRegionTests"
+        ),
         ([.sync, .slaveof, .save, .xidmprecord], "each is another form of a command that is sent"),
         (
             [
-                .auth, .echo, .quit, .reset, .command, .discard, .unwatch, .debug, .lastsave, .lolwut, .monitor, .shutdown,
+                .auth, .echo, .quit, .reset, .command, .discard, .unwatch, .debug, .lastsave, .lolwut,
+                .monitor, .shutdown,
                 .time, .latency, .slowlog, .role, .hotkeys, .commandlog, .module,
             ], "they use no key"
         ),

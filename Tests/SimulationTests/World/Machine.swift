@@ -57,9 +57,12 @@ final class Machine {
 
     private static let sink = Result { try LogSink(path: "/dev/null", format: .plain, level: .warning) }
 
-    init(seed: UInt64, cores: Int, directives: [String: String], disk: SimulatedDisk = SimulatedDisk()) throws {
+    init(seed: UInt64, cores: Int, directives: [String: String], disk: SimulatedDisk = SimulatedDisk()) throws
+    {
         var store = SettingsStore()
-        for (name, value) in ["save": "", "protected-mode": "no"].merging(directives, uniquingKeysWith: { $1 }) {
+        for (name, value) in ["save": "", "protected-mode": "no"].merging(
+            directives, uniquingKeysWith: { $1 })
+        {
             store.assume(name, value)
         }
         let settings = Settings(store)
@@ -74,9 +77,13 @@ final class Machine {
             cluster: settings.cluster.isOn ? try ClusterContext(settings, disk: disk, seed: seed) : nil)
         var tuning = CoreTuning(settings)
         tuning.realtime = .no
-        for index in 0..<cores { cpus.append(SimulatedCPU(CoreID(index), of: node, in: world, tuning: tuning)) }
+        for index in 0..<cores {
+            cpus.append(SimulatedCPU(CoreID(index), of: node, in: world, tuning: tuning))
+        }
         guard settings.log.isOn else { return }
-        guard node.aof.prepareStart(settings, node.logger) else { throw Finding(.copy, "the node refuses its AOF") }
+        guard node.aof.prepareStart(settings, node.logger) else {
+            throw Finding(.copy, "the node refuses its AOF")
+        }
         let job = try node.aof.start.withLock { $0 }.loadJob(settings, disk, coreCount: cores)
         node.persistence.load.withLock { $0 = job }
     }
@@ -88,7 +95,10 @@ final class Machine {
         return shard
     }
 
-    var isServing: Bool { node.isServing.load(ordering: .relaxed) && cpus.allSatisfy { !$0.core.state.conditions.contains(.loading) } }
+    var isServing: Bool {
+        node.isServing.load(ordering: .relaxed)
+            && cpus.allSatisfy { !$0.core.state.conditions.contains(.loading) }
+    }
 
     func owner(of key: [UInt8]) -> Int { cpus[0].core.state.owner(of: key.span.raw).index }
 

@@ -131,7 +131,8 @@ extension ItemOperation {
     /// Rounded up; -1 for never.
     private func secondsLeft(_ expiry: UnixMillis?, _ call: borrowing Call) -> Int64 {
         guard let expiry else { return -1 }
-        return expiry.rawValue > call.presentMillis ? (expiry.rawValue - call.presentMillis - 1) / 1000 + 1 : 0
+        return expiry.rawValue > call.presentMillis
+            ? (expiry.rawValue - call.presentMillis - 1) / 1000 + 1 : 0
     }
 }
 

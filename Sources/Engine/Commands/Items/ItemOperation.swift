@@ -304,8 +304,10 @@ struct ItemOperation {
     }
 
     private func deadline(_ exptime: Int64?, _ call: borrowing Call) -> UnixMillis? {
-        MemcachedProtocol.deadline(of: exptime ?? 0, now: call.now.rawValue, lateMillis: Int64(call.lateMillis))
-            .map(UnixMillis.init)
+        MemcachedProtocol.deadline(
+            of: exptime ?? 0, now: call.now.rawValue, lateMillis: Int64(call.lateMillis)
+        )
+        .map(UnixMillis.init)
     }
 
     /// 0 under an eviction policy that keeps no access times.

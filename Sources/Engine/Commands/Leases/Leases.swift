@@ -246,7 +246,8 @@ package enum Leases {
     {
         defer { shard.updateObservation() }
         return shard.observation.leases.grant(
-            call.leaseName, slot: call.slot, millis: request.leaseMillis + Int64(call.lateMillis), at: call.now.rawValue,
+            call.leaseName, slot: call.slot, millis: request.leaseMillis + Int64(call.lateMillis),
+            at: call.now.rawValue,
             random: call.random)
     }
 

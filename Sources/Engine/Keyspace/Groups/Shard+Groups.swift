@@ -116,7 +116,9 @@ extension Shard {
     }
 
     /// This shard's part of a group's limits: see `GroupLedger.Account`.
-    package mutating func setBounds(ofGroup group: Int, floor: Int, ceiling: Int, alarm: Int? = nil, elsewhere: Int = 0) {
+    package mutating func setBounds(
+        ofGroup group: Int, floor: Int, ceiling: Int, alarm: Int? = nil, elsewhere: Int = 0
+    ) {
         ledger.accounts[group].alarm = alarm ?? ceiling
         ledger.accounts[group].elsewhere = elsewhere
         (ledger.accounts[group].floor, ledger.accounts[group].ceiling) = (floor, ceiling)

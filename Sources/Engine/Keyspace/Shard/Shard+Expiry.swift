@@ -160,7 +160,9 @@ extension Shard {
         } else {
             expired &+= 1
             #if DEBUG
-                if entry.header.isExpiring { showWitness(removalOf: id, in: database, deadline: entry.expiry) }
+                if entry.header.isExpiring {
+                    showWitness(removalOf: id, in: database, deadline: entry.expiry)
+                }
             #endif
             if entry.header.isExpiring { expiredThrough = max(expiredThrough, entry.expiry) }
         }

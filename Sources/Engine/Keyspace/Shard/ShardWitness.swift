@@ -36,7 +36,8 @@
             guard let witness else { return }
             let key = key(of: id)
             // Unsafe: the bytes are copied within the call.
-            witness.willRemove(unsafe key.withUnsafeBytes { unsafe Array($0) }, in: database, deadline: deadline)
+            witness.willRemove(
+                unsafe key.withUnsafeBytes { unsafe Array($0) }, in: database, deadline: deadline)
         }
     }
 #endif

@@ -32,7 +32,9 @@
         }
 
         /// Runs `body` with a simulated time.
-        package static func use<Result>(_ time: any SimulatedTime, _ body: () throws -> Result) rethrows -> Result {
+        package static func use<Result>(_ time: any SimulatedTime, _ body: () throws -> Result) rethrows
+            -> Result
+        {
             let box = Box(time)
             unsafe pthread_setspecific(key, Unmanaged.passUnretained(box).toOpaque())
             defer { withExtendedLifetime(box) { _ = pthread_setspecific(key, nil) } }

@@ -47,7 +47,9 @@ extension Evictor {
 
     /// The part of the excess that this core's writes have added.
     func unpaidGrowth(of shard: borrowing Shard) -> Int {
-        min(pressure(of: shard).excess, max(0, work.unpaid + shard.usedBytes(of: scope) - work.usedBytesBefore))
+        min(
+            pressure(of: shard).excess,
+            max(0, work.unpaid + shard.usedBytes(of: scope) - work.usedBytesBefore))
     }
 
     private mutating func evictForWrite(

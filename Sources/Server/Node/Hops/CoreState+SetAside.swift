@@ -271,7 +271,11 @@ extension CoreState {
     mutating func serveRoomWaits() {
         // A step that waits here holds its keys on other cores, which may be all that they could evict.
         let mayWait = !ordering.locks.visitors.contains {
-            if case .call(let step) = $0 { step.parts.count > 1 && step.part(of: id).state == .waiting } else { false }
+            if case .call(let step) = $0 {
+                step.parts.count > 1 && step.part(of: id).state == .waiting
+            } else {
+                false
+            }
         }
         while let hold = ordering.roomWaits.first {
             if hold.script != nil {

@@ -108,7 +108,8 @@ extension RelayBatch {
             var member = members[number]
             let call = Call(
                 member.command, Self.arguments(of: member, allBytes, allRanges), hash: member.hash,
-                database: member.database, now: setting.now, lateMillis: setting.lateMillis, flags: member.flags,
+                database: member.database, now: setting.now, lateMillis: setting.lateMillis,
+                flags: member.flags,
                 stringLengthMax: setting.stringLengthMax, databaseCount: setting.databaseCount,
                 maxMemory: setting.maxMemory)
             let parcel = state == .underWay ? parcels.extracting(member.parcel) : parcels.extracting(0..<0)

@@ -46,7 +46,9 @@ package struct RelayBatch: ~Copyable {
     /// Finds a key by its hash: linear probing over positions in `keys`, at most half full. -1 is empty.
     private var table: [Int16] = []
     /// What all members use: the time and the limits of the latest.
-    var setting = (now: UnixMillis(rawValue: 0), lateMillis: Int32(0), stringLengthMax: 0, databaseCount: 0, maxMemory: 0)
+    var setting = (
+        now: UnixMillis(rawValue: 0), lateMillis: Int32(0), stringLengthMax: 0, databaseCount: 0, maxMemory: 0
+    )
 
     var progress = Progress()
     var work = RelayVisit()
@@ -181,7 +183,9 @@ package struct RelayBatch: ~Copyable {
     }
 
     /// Before the first visit: the time at which both sides hold their keys.
-    package mutating func setTime(_ now: UnixMillis, lateMillis: Int32 = 0) { (setting.now, setting.lateMillis) = (now, lateMillis) }
+    package mutating func setTime(_ now: UnixMillis, lateMillis: Int32 = 0) {
+        (setting.now, setting.lateMillis) = (now, lateMillis)
+    }
 
     // MARK: When all are done
 

@@ -350,7 +350,9 @@ extension LockTable: KeyLocks {
     func isLocked(hash: UInt64) -> Bool { !isIdle && isLocked(Key(hash: hash)) }
 
     func isInUse(hash: UInt64) -> Bool {
-        guard let index = wholeShardHolder ?? held.index(of: hash).map({ Int(held[$0].head) }) else { return false }
+        guard let index = wholeShardHolder ?? held.index(of: hash).map({ Int(held[$0].head) }) else {
+            return false
+        }
         return entries[index].isCall && entries[index].keysAwaited == 0 && !entries[index].isUnused
     }
 }
