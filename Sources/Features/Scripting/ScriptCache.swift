@@ -16,6 +16,8 @@ package final class ScriptCache: Sendable {
         /// Those that EVAL has brought, oldest first. SCRIPT LOAD may have named some since.
         var evaluated: [(digest: SHA1, bytes: Int)] = []
         var evaluatedBytes = 0
+        /// Those of `evaluated` that SCRIPT EXISTS has named. Each is spared once, since a transaction may be about to call it.
+        var confirmed: Set<SHA1> = []
         var bytes = 0
         /// The part of `bytes` that is never dropped.
         var loadedBytes = 0
@@ -24,6 +26,10 @@ package final class ScriptCache: Sendable {
         mutating func dropOlderHalf() {
             let count = (evaluated.count + 1) / 2
             for old in evaluated[..<count] {
+                if confirmed.remove(old.digest) != nil {
+                    evaluated.append(old)
+                    continue
+                }
                 evaluatedBytes -= old.bytes
                 guard scripts[old.digest]?.isLoaded == false else { continue }
                 scripts[old.digest] = nil
@@ -49,6 +55,15 @@ package final class ScriptCache: Sendable {
 
     package func find(_ digest: SHA1) -> Script? { contents.withLock { $0.scripts[digest]?.script } }
 
+    /// For SCRIPT EXISTS.
+    func confirm(_ digest: SHA1) -> Bool {
+        contents.withLock { contents in
+            guard let known = contents.scripts[digest] else { return false }
+            if !known.isLoaded { contents.confirmed.insert(digest) }
+            return true
+        }
+    }
+
     /// - Parameter isLoaded: whether SCRIPT LOAD brings it.
     /// - Parameter maxMemory: the node's `maxmemory`; 0 if it has none.
     package func add(_ script: Script, as digest: SHA1, isLoaded: Bool, maxMemory: Int = 0)
@@ -65,7 +80,7 @@ package final class ScriptCache: Sendable {
                 guard contents.loadedBytes + bytes <= bytesMax else { return false }
                 contents.loadedBytes += bytes
             } else {
-                if contents.evaluated.count >= Self.evaluatedMax
+                while contents.evaluated.count >= Self.evaluatedMax
                     || contents.evaluatedBytes > evaluatedBytesMax
                 {
                     contents.dropOlderHalf()

@@ -23,6 +23,8 @@ final class Router {
     var logins: [Credentials: Login] = [:]
     var loginCount = 0
     let scripts: KnownScripts
+    /// Since the last tick.
+    var scriptDeliveries: Set<ScriptDelivery> = []
     /// As in `Login`, for the proxy's own credentials.
     var recentTotals = RecentTotals()
     /// Requests that wait for another attempt. Bounded by the clients' pipelines.
@@ -100,6 +102,7 @@ final class Router {
         if !replicaHealth.isEmpty { probeReplicas() }
         if !hasFileForClient { closeIdleOwnBackends() }
         limitMemory()
+        scriptDeliveries.removeAll()
         retryHeldRequests()
         advanceWaitingReads()
         if let hotCopies { reviewHotKeys(hotCopies) }

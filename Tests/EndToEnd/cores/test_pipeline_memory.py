@@ -96,6 +96,40 @@ def test_a_cache_that_is_full_of_small_values_evicts_for_what_a_pipeline_stores(
     assert int(node.info("memory")["used_memory_peak"]) <= LIMIT // 2 + SPARE * MIB
 
 
+@pytest.mark.parametrize("limit", LIMITS)
+@pytest.mark.parametrize("growth", ["COPY", "BITOP"])
+def test_a_result_across_cores_waits_for_the_core_that_has_the_keys_to_evict(start, limit, growth):
+    node = node_with(start, 2, **LIMITS[limit], **{"maxmemory-policy": "volatile-lru"})
+    with node.connect() as client:
+        client.ask("SETRANGE", SOURCE, 1_000_000, "x")
+        for first in range(0, 40_000, 1000):
+            client.pipeline([("SET", b"{%s}%d" % (TAGS[0], number), "v" * 900, "EX", 3600) for number in range(first, first + 1000)])
+        replies = client.pipeline([GROWTHS[growth](b"{%s}%d" % (TAGS[1], number)) for number in range(20)])
+    assert not [reply for reply in replies if b"OOM" in reply]
+    assert int(node.info("memory")["used_memory_peak"]) <= LIMIT // 2 + SPARE * MIB
+
+
+@pytest.mark.parametrize("growth", ["COPY", "BITOP"])
+def test_results_across_cores_are_refused_at_the_limit(start, growth):
+    node = node_with(start, 2, **{"maxmemory": LIMIT, "maxmemory-policy": "noeviction", "appendonly": "yes"})
+    with node.connect() as client:
+        client.ask("SETRANGE", SOURCE, 1_000_000, "x")
+        replies = client.pipeline([GROWTHS[growth](b"{%s}%d" % (TAGS[1], number)) for number in range(BITMAPS)])
+        stored = client.ask("DBSIZE") - 1
+    assert replies[stored:] == [b"-OOM command not allowed when used memory > 'maxmemory'.\r\n"] * (BITMAPS - stored)
+    assert LIMIT // MIB // 2 <= stored <= LIMIT // 1_000_000 + SPARE
+
+
+def test_transactions_behind_a_write_across_cores_are_evicted_for(start):
+    node = node_with(start, 2, **LIMITS["maxmemory"], **{"maxmemory-policy": "allkeys-lru", "appendonly": "yes"})
+    keys = [b"{%s}%d" % (TAGS[1], number) for number in range(BITMAPS)]
+    writes = [[("MSET", TAGS[0], 1, key, 1), *FORMS["transaction"](*GROWTHS["SETBIT"](key))] for key in keys]
+    with node.connect() as client:
+        replies = client.pipeline([command for write in writes for command in write])
+    assert not [reply for reply in replies if b"OOM" in reply]
+    assert int(node.info("memory")["used_memory_peak"]) <= LIMIT // 2 + SPARE * MIB
+
+
 REMOVALS = {
     "DEL": lambda large: ("DEL", large),
     "DEL across cores": lambda large: ("DEL", large, *TAGS),

@@ -12,13 +12,8 @@ pytestmark = pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="Red
 
 A, B = keys_on_each_core(2, 1)
 HOUR = 3_600_000
-# Holds its key until the clock is moved by a day.
 SLOW = """#!lua name=slow
-redis.register_function('slow', function(keys)
-    redis.call('GET', keys[1])
-    local last = redis.call('TIME')[1] + 80000
-    while tonumber(redis.call('TIME')[1]) < last do end
-end)"""
+redis.register_function('slow', function(keys) while true do redis.call('GET', keys[1]) end end)"""
 LOCKS = {
     "command": [("SET", B, 1, "NX", "PX", HOUR)],
     "transaction": [("MULTI",), ("SET", B, 1), ("PEXPIRE", B, HOUR), ("EXEC",)],
@@ -51,5 +46,6 @@ def test_a_lock_that_is_taken_ahead_of_a_waiting_mget_has_its_whole_ttl(start, l
         send_and_see_it_wait(node, owner, LOCKS[lock])
         send_and_see_it_wait(node, reader, [("MGET", A, B)])
         advance_clocks(24 * HOUR, node)
+        assert admin.ask("FUNCTION", "KILL") == b"OK"
         owner.read_many(len(LOCKS[lock]))
         assert 0.9 * HOUR < admin.ask("PTTL", B) <= HOUR

@@ -112,6 +112,42 @@ def test_an_evaluated_script_is_not_loaded_and_its_text_is_sent_once_for_each_no
         assert (calls(nodes, "script|load"), calls(nodes, "eval")) == (loads, texts)
 
 
+def test_a_long_text_is_not_copied_for_each_call_under_way(proxy, nodes):
+    text, keys = COUNT + " --" + "x" * 100_000, [f"key:{number}" for number in range(500)]
+    assert proxy.ask("SCRIPT", "LOAD", text) == digest(text).encode()
+    for node in nodes:
+        node.run("SCRIPT", "FLUSH")
+    texts = calls(nodes, "eval")
+    with log_in(proxy, "app") as client:
+        assert client.pipeline([("EVALSHA", digest(text), 1, key) for key in keys]) == [b":1\r\n"] * len(keys)
+    assert calls(nodes, "eval") - texts < len(keys) / 10
+
+
+def test_a_script_that_exists_outlasts_the_next_drop(cluster):
+    (node,) = cluster.start(1, {"maxmemory": "32mb"})
+    assert node.ask("EVAL", "return 7", 0) == 7
+    assert node.ask("SCRIPT", "EXISTS", digest("return 7")) == [1]
+    for number in itertools.takewhile(lambda _: node.info("stats")["evicted_scripts"] == "0", range(1000)):
+        assert node.ask("EVAL", f"return {number} --" + "x" * 20_000, 0) == number
+    assert node.info("stats")["evicted_scripts"] != "0"
+    assert node.ask("EVALSHA", digest("return 7"), 0) == 7
+
+
+def test_a_read_only_script_does_not_wait_behind_held_writes(cluster):
+    (node,) = cluster.start(1)
+    cluster.form(primaries=1)
+    with Proxy("--cluster", node) as proxy, contextlib.ExitStack() as stack:
+        assert proxy.ask(*SEND) == 1
+        node.run("CLIENT", "PAUSE", 600_000, "WRITE")
+        writers = [stack.enter_context(proxy.connect(timeout=20)) for _ in range(4)]
+        for count, writer in enumerate(writers, 1):
+            writer.send(encode(*SEND))
+            wait_for(lambda count=count: int(node.info("clients")["blocked_clients"]) >= min(count, 1), "no write is held")
+        assert proxy.ask("EVAL_RO", "return redis.call('GET', KEYS[1])", 1, "{a}") == b"1"
+        node.run("CLIENT", "UNPAUSE")
+        assert sorted(parse(writer.read()) for writer in writers) == [2, 3, 4, 5]
+
+
 def test_a_refused_subscription_leaves_none_and_keeps_the_connection(proxy):
     with log_in(proxy, "app") as client:
         refusal, reply = client.pipeline([("SUBSCRIBE", "news", "secrets"), ("INCR", "count")])

@@ -14,7 +14,7 @@ extension CoreState {
         check(ordering.locks.isIdle, "locks")
         check(ordering.holds.isEmpty, "a hold on its time")
         check(node.mail.inboxes[id.index].fencedCount == 0, "a count of fenced work that is not 0")
-        check(ordering.roomWaits.isEmpty, "writes that wait for room")
+        check(!ordering.awaitsRoom, "writes that wait for room")
         check(ordering.dependencies.isEmpty, "dependencies")
         check(ordering.waves.isEmpty, "a wave")
         check(shard.lentBytes == 0, "lent values")

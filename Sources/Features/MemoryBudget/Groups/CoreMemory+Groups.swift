@@ -43,6 +43,14 @@ extension CoreMemory {
             groups.areEnforced && groups.shared?.overCount.load(ordering: .relaxed) ?? 0 > 0
     }
 
+    /// Bytes by which a shard may grow before its groups have to be reviewed.
+    package var leastGrowthStepOfGroups: Int {
+        groups.limited.reduce(.max) { least, group in
+            let most = groups.rules[group].maxBytes
+            return most == 0 ? least : min(least, growthStep(under: most))
+        }
+    }
+
     /// Publishes this core's part of a group, and tells the shard what follows from the total. Returns whether that is above the `max`.
     @discardableResult
     package mutating func review(_ group: Int, on shard: inout Shard) -> Bool {

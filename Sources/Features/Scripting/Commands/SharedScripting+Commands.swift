@@ -15,7 +15,7 @@ extension SharedScripting {
         case .scriptExists:
             reply.array(arguments.count - 2)
             for place in 2..<arguments.count {
-                reply.integer(SHA1(hexadecimal: arguments[place]).flatMap(scripts.find) == nil ? 0 : 1)
+                reply.integer(SHA1(hexadecimal: arguments[place]).map(scripts.confirm) == true ? 1 : 0)
             }
         case .scriptShow:
             guard let text = SHA1(hexadecimal: arguments[2]).flatMap(scripts.find)?.source.text else {

@@ -185,7 +185,7 @@ extension CoreState {
         }
         if links.isResolving { deadline = min(deadline, instant.advanced(byMillis: 1)) }
         // Other cores make room for them.
-        if !postponed.isEmpty || !ordering.roomWaits.isEmpty {
+        if !postponed.isEmpty || ordering.awaitsRoom {
             deadline = min(deadline, instant.advanced(byNanoseconds: 100_000))
         }
         if isStopping { deadline = min(deadline, instant.advanced(byMillis: 10)) }

@@ -100,7 +100,8 @@ extension CoreState {
         // A client that is blocked on a key gets it before the next script can.
         if loan.shard.awaited.hasWritten { exclusive.end() }
         // Only the owner can count and evict.
-        if loan.shard.isGroupStrained || tuning.maxMemory > 0 && loan.grownBytes > memory.unpublishedBytesMax
+        if tuning.maxMemory > 0 && loan.grownBytes > memory.unpublishedBytesMax
+            || loan.shard.isGroupStrained && loan.grownBytes > memory.leastGrowthStepOfGroups
         {
             exclusive.end()
         }

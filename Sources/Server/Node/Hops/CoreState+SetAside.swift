@@ -224,25 +224,63 @@ extension CoreState {
         return false
     }
 
-    /// Before a step stores its result on this shard. False if there is no room for it.
-    mutating func makeRoom(forResultOf call: borrowing Call) -> Bool {
-        guard isOverMemory else { return true }
-        var demand = demand(bytes: call.arguments.byteCount, keys: 1, mayWait: false)
-        demand.groups = groupsWritten(by: call.command, call.arguments)
-        demand.soleGroup = soleGroupWritten(by: call.command, call.arguments)
-        return switch admit(demand) {
-        case .admitted, .refused, .paused: true
-        case .later, .groupIsFull, .lacksMemory: false
+    private mutating func admitResult(of step: Step, mayWait: Bool) -> Admission {
+        var demand = demand(bytes: 0, keys: 1, mayWait: mayWait)
+        if case .planned(let command, _) = step.work {
+            let request = step.request
+            demand.groups = groupsWritten(by: command.id, request.arguments)
+            demand.soleGroup = soleGroupWritten(by: command.id, request.arguments)
+        }
+        return admit(demand)
+    }
+
+    /// Before a step stores a result on this shard. True if other cores have to evict first: it then gets the message again in the next turn.
+    mutating func waitsForRoom(_ step: Step, toReceive message: StepMessage) -> Bool {
+        guard isOverMemory, !keepsOthersFromEvicting(wholeShards: true),
+            case .later = admitResult(of: step, mayWait: true)
+        else { return false }
+        ordering.stepsAwaitingRoom.append((message, step))
+        return true
+    }
+
+    /// After that: the error if there is no room for the result.
+    mutating func refusalOfResult(of step: Step) -> String? {
+        guard isOverMemory else { return nil }
+        return switch admitResult(of: step, mayWait: false) {
+        case .admitted, .refused, .paused: nil
+        case .groupIsFull(let group): memory.groups.refusalOfFull(group)
+        case .later, .lacksMemory: "\(Refusal.outOfMemory)"
         }
     }
 
+    /// A step that waits here holds its keys on other cores, which may be all that they could evict.
+    /// - Parameter wholeShards: only a step that takes the whole shard counts.
+    private func keepsOthersFromEvicting(wholeShards: Bool = false) -> Bool {
+        ordering.locks.visitors.contains {
+            guard case .call(let step) = $0, step.parts.count > 1 else { return false }
+            let part = step.part(of: id)
+            return part.state == .waiting && (!wholeShards || part.keyIndices == nil)
+        }
+    }
+
+    /// A script that waits for room keeps everybody from its shard. After so long its own core evicts for it.
+    private static var scriptPatienceMillis: UInt64 { 20 }
+
     /// Before a script runs. False if it has to wait until other cores have evicted.
     mutating func makeRoom(for script: inout ScriptRequest, _ arguments: Arguments, mayWait: Bool) -> Bool {
-        guard script.needsMemory, isOverMemory else { return true }
+        guard script.needsMemory else { return true }
+        let since = ordering.scriptsWaitSince.take() ?? instant
+        guard isOverMemory else { return true }
         var demand = demand(bytes: arguments.byteCount, keys: script.keyCount, mayWait: mayWait)
         demand.groups = memory.groups.limitedGroups(
             of: script.command.keyIndices(in: arguments), in: arguments, on: shard)
-        switch admit(demand) {
+        var admission = admit(demand)
+        if case .later = admission, mayWait {
+            ordering.scriptsWaitSince = since
+            demand.mayWait = false
+            if instant >= since.advanced(byMillis: Self.scriptPatienceMillis) { admission = admit(demand) }
+        }
+        switch admission {
         case .later: return !mayWait
         case .lacksMemory: script.lacksMemory = true
         // Its first write to a full group is refused, if it gets there.
@@ -269,14 +307,8 @@ extension CoreState {
     /// In each turn while writes wait for other cores to evict: lets them go on in their order.
     @inline(never)
     mutating func serveRoomWaits() {
-        // A step that waits here holds its keys on other cores, which may be all that they could evict.
-        let mayWait = !ordering.locks.visitors.contains {
-            if case .call(let step) = $0 {
-                step.parts.count > 1 && step.part(of: id).state == .waiting
-            } else {
-                false
-            }
-        }
+        for (message, step) in exchange(&ordering.stepsAwaitingRoom, with: []) { receive(message, of: step) }
+        let mayWait = !keepsOthersFromEvicting()
         while let hold = ordering.roomWaits.first {
             if hold.script != nil {
                 // It has the whole shard, so no other waits.

@@ -61,9 +61,10 @@ extension CoreState {
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
         _ verdict: Dependencies.Verdict
     ) -> Bool {
-        guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys),
-            !mayOutgrowLimit(index, call)
-        else { return false }
+        guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
+        let isJudged = mayOutgrowLimit(index, call)
+        // A batch is judged by `maxmemory` alone.
+        if isJudged, !groupsWritten(by: call.command, call.arguments).isEmpty { return false }
         if verdict != .now { launchLockingWave() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
         while !ordering.relay.append(
@@ -73,6 +74,7 @@ extension CoreState {
             launchRelay()
         }
         if !ordering.relay.isEmpty { statistics.counters.multiShardCalls += 1 }
+        if isJudged { ordering.relay.judgeLast() }
         if let account = replyAccount(index) { ordering.relay.chargeLast(to: account) }
         let ticket = awaitPlace(index, for: call)
         ordering.relay.noteAsker(connections[index].socket, ticket: ticket)

@@ -179,10 +179,8 @@ extension CoreState {
     /// Stores what was decided for this shard. Where there is no room for something, nothing of it stays.
     private mutating func storeWrites(_ part: Part, of call: borrowing Call, _ step: Step) -> Outcome {
         part.stores = 0
-        let stores = part.writes.contains { if case .store = $0.change { true } else { false } }
-        guard !step.needsMemory || !stores || lending.isHolding || makeRoom(forResultOf: call) else {
-            return .noRoom
-        }
+        if step.needsMemory, part.hasResult, !lending.isHolding { part.refusal = refusalOfResult(of: step) }
+        guard part.refusal == nil else { return .noRoom }
         for write in part.writes {
             guard case .store = write.change else { continue }
             guard MultiKey.apply(write, of: call, on: &shard, effects: &effects) else {
@@ -270,7 +268,7 @@ extension CoreState {
 
     /// Writes the error if a shard had no room, or was kept by a script.
     private func refuses(_ command: StepCommand, of step: Step, _ reply: inout ReplyWriter) -> Bool {
-        if let error = step.busyError {
+        if let error = step.busyError ?? step.parts.lazy.compactMap(\.refusal).first {
             reply.error(error)
             return true
         }

@@ -128,6 +128,11 @@ extension CoreState {
     private mutating func run(_ round: Round, of step: Step) {
         let part = step.part(of: id)
         precondition(part.state == .holding, "a part runs while it holds its keys")
+        if step.needsMemory, round == .store || round == .apply, part.stores == nil, part.hasResult,
+            waitsForRoom(step, toReceive: .run(round))
+        {
+            return
+        }
         attributeWrites(to: step.client.socket, on: step.origin)
         let began = Cycles.now()
         let isRefused = round == .first && step.work.writesAtOnce && step.settle(.runs) == .isRefused
@@ -221,14 +226,20 @@ extension CoreState {
             preconditionFailure("only a relay travels between its shards")
         }
         let side = step.parts[0].core == id ? 0 : 1
-        let (part, terms) = (
-            step.parts[side],
-            RelayBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
-        )
+        let part = step.parts[side]
         precondition(part.state == .holding, "a relay runs where it holds its keys")
         var next = RelayBatch.Next.serveWaiters
         while next == .serveWaiters {
             recordExpired(of: part)
+            var terms = RelayBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
+            if relay.batch.hasJudgedResults(on: side) {
+                // Between two members the batch's keys may be evicted too, since they may be all there are.
+                ordering.locks.setUnused(relay.batch.isBetweenMembers, part.place)
+                defer { ordering.locks.setUnused(false, part.place) }
+                if waitsForRoom(step, toReceive: .visit) { return }
+                terms.refusal = refusalOfResult(of: step)
+                terms.usedBytesMax = shard.usedBytes + memory.unpublishedBytesMax
+            }
             chooseExpiryView(for: step.flags)
             next = relay.batch.visit(
                 terms, on: &shard, effects: &effects, spare: &journaling.spare, clock: Cycles.now)

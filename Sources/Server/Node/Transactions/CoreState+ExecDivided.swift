@@ -48,7 +48,10 @@ extension CoreState {
         defer { ordering.giveBack(&keys) }
         listKeys(of: transaction, in: &keys)
         let verdict = verdict(on: transaction.wantsAllKeys ? nil : keys, of: index)
-        return verdict == .behindSteps && !tuning.ordersMultiShardCalls ? .wait : verdict
+        guard verdict == .behindSteps else { return verdict }
+        // A locking wave holds all its keys at once, so none of them could be evicted for the next.
+        let needsEviction = effects.isOn && transaction.mayOutgrowRequests && judgesMemory(of: index)
+        return needsEviction || !tuning.ordersMultiShardCalls ? .wait : verdict
     }
 
     mutating func execDivided(

@@ -21,7 +21,7 @@ extension CoreState {
     @inline(__always)
     mutating func beginWave() {
         if !ordering.waves.members.isEmpty { releaseWaveMembers() }
-        if !ordering.roomWaits.isEmpty { serveRoomWaits() }
+        if ordering.awaitsRoom { serveRoomWaits() }
     }
 
     private mutating func releaseWaveMembers() {

@@ -5,8 +5,8 @@ import Wire
 // Sends requests to nodes and matches the replies.
 extension Router {
     static let refusedPrefix = "ERR the proxy was refused by "
-    /// An endpoint's shared connections: for writes, reads and reads of a replica, and then the lanes for scripts.
-    private static var sharedCount: Int { 3 + scriptLanesMax }
+    /// An endpoint's shared connections: for writes, reads and reads of a replica, and then the lanes for scripts that write and that read.
+    private static var sharedCount: Int { 3 + 2 * scriptLanesMax }
 
     func dispatch(_ request: Request) {
         (request.state.isAsking, request.state.goesBare) = (false, false)
@@ -77,11 +77,13 @@ extension Router {
     @inline(never)
     private func send(script request: Request, to endpoint: Int, as login: Login?) {
         let version = request.state.version
+        // Reads go on while the node holds writes.
+        let first = request.state.isRepeatable && !request.state.goesWithWrites ? Self.scriptLanesMax : 0
         let backend = scriptLane(for: request) { lane in
-            let place = (endpoint * Self.sharedCount + 3 + lane) * 2 + (version == .v2 ? 0 : 1)
-            return sharedBackend(endpoint, version, .scripts, login, lane: lane, place: place)
+            let place = (endpoint * Self.sharedCount + 3 + first + lane) * 2 + (version == .v2 ? 0 : 1)
+            return sharedBackend(endpoint, version, .scripts, login, lane: first + lane, place: place)
         }
-        request.state.scriptLane = UInt8(backend.key.lane)
+        request.state.scriptLane = UInt8(backend.key.lane - first)
         send(request, over: backend)
     }
 

@@ -21,15 +21,17 @@ extension Router {
     }
 
     /// For a command that goes to every primary, but can do without those that are down.
-    func askLivePrimaries(_ arguments: Arguments, _ merge: ReplyMerge, of client: Client) -> Bool {
+    /// - Parameter needsBusyNodes: a node that is silent is waited for, since a script may be what keeps it.
+    func askLivePrimaries(
+        _ arguments: Arguments, _ merge: ReplyMerge, of client: Client, needsBusyNodes: Bool = false
+    ) -> Bool {
         guard client.admits(.everything) else { return false }
         var parts: [Request] = []
         for node in map.primaries where !node.failed || map.liveShards.isEmpty {
             let part = makeRequest(for: client)
             part.command.append(command: arguments)
-            (part.state.isRepeatable, part.state.fallback, part.details.node) = (
-                true, .omitBesideOthers, node
-            )
+            (part.state.isRepeatable, part.details.node) = (true, node)
+            if !needsBusyNodes { part.state.fallback = .omitBesideOthers }
             parts.append(part)
         }
         start(parts, merge, .everything, of: client)
@@ -60,7 +62,8 @@ extension Router {
         case .slotOwner: false
         case .anyPrimary: true
         case .firstShard:
-            map.isFirstShardLost || now.nanoseconds(since: request.state.started) > timeoutNanos / 2
+            // With the default time-outs, a failover ends soon after half of this one.
+            map.isFirstShardLost || now.nanoseconds(since: request.state.started) > timeoutNanos / 10 * 9
         }
     }
 

@@ -72,7 +72,9 @@ extension Router {
 
     /// Whether a command names a script that its client has sent, and that no node has answered yet.
     func awaitsScript(_ arguments: Arguments, _ id: CommandID, of client: Client) -> Bool {
-        guard client.mayAwaitScripts, let digest = Self.digest(calledBy: arguments, id) else { return false }
+        guard client.mayAwaitScripts, let digest = Self.digest(calledBy: arguments, id),
+            scripts[digest] == nil
+        else { return false }
         let sent = client.pending.all.filter { !$0.state.isDone }
             .flatMap { $0.state.scriptUse?.calls ?? [] }.compactMap(\.sentScript)
         client.mayAwaitScripts = !sent.isEmpty
@@ -107,7 +109,8 @@ extension Router {
         case .scriptLoad:
             return askLivePrimaries(arguments, loading(scripts.script(withText: arguments[2])), of: client)
         case .scriptExists: return askLivePrimaries(arguments, finding(arguments), of: client)
-        case .scriptKill, .functionKill: return askLivePrimaries(arguments, .anySuccess, of: client)
+        case .scriptKill, .functionKill:
+            return askLivePrimaries(arguments, .anySuccess, of: client, needsBusyNodes: true)
         case .functionStats: return askLivePrimaries(arguments, .custom(Self.writeStatistics), of: client)
         case .scriptFlush:
             let texts = scripts.texts

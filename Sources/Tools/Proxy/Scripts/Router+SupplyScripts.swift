@@ -1,6 +1,12 @@
 import Hooks
 import Wire
 
+/// A script on its way to a node.
+struct ScriptDelivery: Hashable {
+    let node: NodeAddress
+    let digest: SHA1
+}
+
 /// A request that is put aside while its node gets the scripts that it lacks.
 private final class Supply {
     struct Need {
@@ -91,6 +97,9 @@ extension Router {
         askPermission(for: call, supply) { [self] mayCall in
             guard mayCall else { return supplyNextScript(supply) }
             askPermission(for: [name] + call[1...], supply) { [self] maySendText in
+                if maySendText || need.isKept, awaitsDelivery(of: need.script, supply) {
+                    return hold(supply.request, "\(supply.backend.endpoint) lacks the script")
+                }
                 if maySendText {
                     supply.commands[index].replaceSubrange(0..<2, with: [name, need.script.text])
                 } else if need.isKept {
@@ -101,6 +110,16 @@ extension Router {
                 supplyNextScript(supply)
             }
         }
+    }
+
+    /// Whether another request has taken this text to the node since the last tick. Otherwise each call under way would get a copy of it.
+    private func awaitsDelivery(of script: ScriptTexts.Script, _ supply: Supply) -> Bool {
+        let delivery = ScriptDelivery(node: supply.backend.endpoint, digest: script.digest)
+        let state = supply.request.state
+        // A copy of a short text costs less than the wait. A held request would lose its WATCH, and none waits for good
+        // on a node that keeps dropping the script.
+        return script.text.count > 1024 && !scriptDeliveries.insert(delivery).inserted
+            && state.kind != .watchedExec && state.retries < 8
     }
 
     private func resume(_ supply: Supply) {

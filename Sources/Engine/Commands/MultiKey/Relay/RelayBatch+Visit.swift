@@ -8,7 +8,7 @@ extension RelayBatch {
         case travel
         /// The same, but it does not come back: the keys here are free.
         case leave
-        /// Serves the clients that are blocked on the run's keys, and visits again. No member is half done.
+        /// Serves the clients that are blocked on the run's keys, makes room, and visits again. No member is half done.
         case serveWaiters
         /// All members are done.
         case finish
@@ -18,8 +18,8 @@ extension RelayBatch {
         /// The members before this one are done.
         var firstOpen = 0
         var underWay = 0
-        /// A bit for each side: it has been visited; it has freed its keys; a member has written a key there that a client is blocked on.
-        /// That client comes before the members that have not started.
+        /// A bit for each side: it has been visited; it has freed its keys; a member has written a key there that a client is blocked on,
+        /// or has passed `Terms.usedBytesMax`. That client, or eviction, comes before the members that have not started.
         var (visited, left, woken): (UInt8, UInt8, UInt8) = (0, 0, 0)
     }
 
@@ -28,6 +28,10 @@ extension RelayBatch {
         let side: UInt8
         let mayLeave: Bool
         let cyclesMax: UInt64
+        /// When the shard uses more, no more members start in this visit.
+        package var usedBytesMax: Int?
+        /// The error for members that would store a judged result on this side.
+        package var refusal: String?
 
         /// - Parameters:
         ///   - mayLeave: whether the side may free its keys before the run is over.
@@ -114,7 +118,12 @@ extension RelayBatch {
                 maxMemory: setting.maxMemory)
             let parcel = state == .underWay ? parcels.extracting(member.parcel) : parcels.extracting(0..<0)
             let step: RelayVisit.Step
-            if effects.isOn {
+            if member.judgedSides & here != 0, let refusal = terms.refusal {
+                step = work.refuse(&member, with: refusal)
+                if effects.isOn {
+                    held.take(&spare, of: &member, isOver: true, into: &effects, at: setting.now)
+                }
+            } else if effects.isOn {
                 effects.noteRemovals(of: &shard, at: setting.now)
                 step = work.run(&member, call, own, parcel, on: &shard, effects: &spare)
                 spare.noteRemovals(of: &shard, at: setting.now)
@@ -137,6 +146,7 @@ extension RelayBatch {
             }
             comesBack = comesBack || step == .travel || step == .wait || member.held >= 0
             if shard.awaited.hasWritten { progress.woken |= here }
+            if let most = terms.usedBytesMax, shard.usedBytes > most { progress.woken |= here }
             let end = clock()
             member.cycles &+= end &- mark
             (members[number], mark) = (member, end)

@@ -38,6 +38,8 @@ package struct RelayBatch: ~Copyable {
     /// The core of each side. The second is negative while all keys lie on the first.
     package private(set) var cores = (first: -1, second: -1)
     package private(set) var isWrite = false
+    /// `RelayMember.judgedSides` of all members.
+    private var judgedSides: UInt8 = 0
     var bytes = ByteBuffer()
     var ranges: [ArgumentRange] = []
     var members: [RelayMember] = []
@@ -121,6 +123,18 @@ package struct RelayBatch: ~Copyable {
         if work.limiters.last !== limiter { work.limiters.append(limiter) }
         members[members.count - 1].limiter = Int32(work.limiters.count - 1)
     }
+
+    /// The latest member may store far more than it has brought, so `Terms.refusal` applies to it.
+    package mutating func judgeLast() {
+        let last = members.count - 1
+        for use in uses[members[last].uses] where use.isWritten { members[last].judgedSides |= 1 << use.side }
+        judgedSides |= members[last].judgedSides
+    }
+
+    package func hasJudgedResults(on side: Int) -> Bool { judgedSides & (1 << UInt8(side)) != 0 }
+
+    /// Whether no member is half done.
+    package var isBetweenMembers: Bool { progress.underWay == 0 }
 
     /// Notes what the member has to wait for.
     private mutating func enterKeys(of member: inout RelayMember, _ call: borrowing Call) {
@@ -213,7 +227,7 @@ package struct RelayBatch: ~Copyable {
 
     /// Makes it ready to be filled again.
     package mutating func reset() {
-        (cores, isWrite, progress) = ((-1, -1), false, Progress())
+        (cores, isWrite, judgedSides, progress) = ((-1, -1), false, 0, Progress())
         bytes.removeAll()
         ranges.removeAll(keepingCapacity: true)
         members.removeAll(keepingCapacity: true)

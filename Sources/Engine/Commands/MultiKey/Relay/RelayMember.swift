@@ -49,6 +49,8 @@ struct RelayMember {
     var wait: Int32 = -1
     /// Its place in `RelayVisit.limiters`; -1 if its reply may have any size.
     var limiter: Int32 = -1
+    /// A bit for the side on which a memory limit may refuse its result.
+    var judgedSides: UInt8 = 0
 
     var kind: Kind
     var state = State.waiting

@@ -100,6 +100,14 @@ struct RelayVisit: ~Copyable {
         return step
     }
 
+    /// In place of a visit of a member that has changed nothing yet.
+    mutating func refuse(_ member: inout RelayMember, with error: String) -> Step {
+        let start = reply.buffer.count
+        reply.error(error)
+        member.reply = start..<reply.buffer.count
+        return .failed
+    }
+
     mutating func alignLeaving() { leaving.append(word: 0, length: -leaving.count & 7) }
 
     /// Runs an ordinary command on one key, with one more argument or none. The journal and notifications get that command.

@@ -55,6 +55,9 @@ final class Part: @unchecked Sendable {
     var audience = Journal.Audience()
     /// It has changed its shard and left it to the origin to record the whole command, once.
     var needsVerbatimRecord = false
+    /// Whether `writes` stores a value; and the error if a memory limit has left no room for it.
+    var hasResult: Bool { writes.contains { if case .store = $0.change { true } else { false } } }
+    var refusal: String?
     /// Of a `RelayBatch`: its keys and hash fields that active expiry has removed, and that the journal has not got yet.
     var expired: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
     /// Its `RelayBatch` does not come back: it has released its keys without being told.

@@ -58,6 +58,8 @@ struct OpenRelay: ~Copyable {
         next.batch.limitLast(by: next.charges[next.charges.count - 1])
     }
 
+    mutating func judgeLast() { next.batch.judgeLast() }
+
     mutating func noteAsker(_ client: ClientID, ticket: UInt32) {
         next.askers.append((client, ticket))
         isEmpty = false
