@@ -131,7 +131,17 @@ module Coronet
       return entry if @load || !entry&.expired?
 
       local_cache&.delete_entry(key)
+      Thread.current[:coronet_expired_key] = key
       nil
+    end
+
+    # After Rails's `read`, the entry would not be in the way of a write with `unless_exist`.
+    def delete_if_read_as_expired(key, options)
+      return if @load || Thread.current[:coronet_expired_key] != key
+
+      Thread.current[:coronet_expired_key] = nil
+      read_entry(key, **options)
+      delete_entry(key, **options) if Thread.current[:coronet_expired_key]
     end
 
     # While another caller reloads an expired entry, it is served for `race_condition_ttl`.

@@ -11,6 +11,7 @@ module Coronet
     private
 
     def write_entry(key, entry, **options)
+      delete_if_read_as_expired(key, options) if options[:unless_exist] && !@stand_in
       return super if @stand_in ? @stand_in.collecting? : options[:tags].nil?
 
       write_through_stand_in(:write_entry, [key], options) { |copy| stock(:write_entry).bind_call(copy, key, entry, **options) }.any?

@@ -101,6 +101,15 @@ class Options < Minitest::Test
     assert_equal [%w[new new]] * 2, results
   end
 
+  def test_unless_exist_replaces_an_entry_that_was_read_as_expired
+    results = with_both(expires_in: 3600, race_condition_ttl: 60) do |cache|
+      cache.write("a", "old")
+      travel 3601
+      [cache.read("a"), *%w[new later].map { |value| cache.write("a", value, unless_exist: true) }, cache.read("a")]
+    end
+    assert_equal [[nil, true, false, "new"]] * 2, results
+  end
+
   def test_race_condition_ttl_serves_a_written_entry_during_its_reload_even_after_a_read
     results = with_both(expires_in: 3600, race_condition_ttl: 60) do |cache|
       cache.write("a", "old")
