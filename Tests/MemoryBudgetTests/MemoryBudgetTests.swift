@@ -53,6 +53,7 @@ struct MemoryBudgetTests {
         var shard = filledShard()
         let before = shard.usedBytes
         var memory = core(limit: before / 2)
+        memory.whole.forgetGrowth(of: shard)
         let room = memory.makeRoom(5000, on: &shard, locks: NoLocks(), at: moment)
         let freed = before - shard.usedBytes
         #expect(room == .made && (5000..<10_000).contains(freed))
@@ -112,6 +113,7 @@ struct MemoryBudgetTests {
         holder.publish(idle)
         holder.whole.surveyIfDue(&idle, isEvicting: false, at: later)
         writer.readTotals()
+        writer.whole.forgetGrowth(of: fresh)
         let first = writer.makeRoom(100, on: &fresh, locks: NoLocks(), at: later)
         let kept = fresh.keyCount
         let impatient = Moment(now: later.now, instant: later.instant.advanced(byMillis: 101))

@@ -35,8 +35,6 @@ struct Connection: ~Copyable {
     var softLimitSince: UInt32 = 0
     /// Milliseconds since 1970.
     var lastActiveAt: Int64
-    /// The start of the latest turn in which it has received bytes.
-    var lastInputAt = Instant.past
 
     var parser = RequestParser()
     var carry = QueryBuffer()

@@ -13,7 +13,8 @@ extension CoreState {
             !connections[index].flags.contains(.closing)
         else { return false }
         pacing.noteReceived(from: socket)
-        (connections[index].lastActiveAt, connections[index].lastInputAt) = (now.rawValue, instant)
+        connections[index].lastActiveAt = now.rawValue
+        if exclusive.stage != .idle { exclusive.noteInput(of: index, at: instant) }
         statistics.counters.bytesReceived &+= UInt64(bytes)
         statistics.counters.receives &+= 1
         return true

@@ -25,7 +25,7 @@ extension CoreState {
     private func hasTime(for index: ConnectionIndex, in holder: Hold) -> Bool {
         guard let step = holder.step else { return true }
         if mayCatchUp(step) {
-            holder.time.now = now
+            holder.time.now = max(holder.time.now, now)
             return true
         }
         return exclusive.served.map {
@@ -135,6 +135,7 @@ extension CoreState {
     private mutating func beginExclusiveStep() {
         let step = holdShards(for: nil, on: id, shards: exclusive.wanted ?? .all)
         (exclusive.stage, exclusive.beganAt, scripting.stepHolder) = (.locking, instant, step.work.hold)
+        exclusive.lateSenders.removeAll()
         launch(step)
     }
 
@@ -168,9 +169,8 @@ extension Core where Ring: ~Copyable {
     mutating func runExclusiveStep() {
         if state.lending.borrower == .answered, state.scripting.suspended == nil { state.takeShards() }
         while state.exclusive.isOpen, !state.isStepInUse, let next = state.exclusive.dequeue() {
-            if state.isCurrent(next.client) {
-                state.exclusive.servedInputAt = state.connections[next.client.index].lastInputAt
-            }
+            state.exclusive.servedInputAt =
+                state.exclusive.lateSenders.contains(next.client.index.offset) ? state.instant : .past
             state.unblock(next.client)
             (state.exclusive.isServing, state.exclusive.served) = (true, next)
             resume()

@@ -32,6 +32,8 @@ struct ExclusiveState {
     /// The client of `waiting` that is being served, and when the last of its requests had come.
     var served: Waiting?
     var servedInputAt = Instant.past
+    /// The places of the connections that have received bytes since the step began.
+    var lateSenders: Set<Int> = []
     /// The start of the turn that has begun the step.
     var beganAt = Instant.past
     /// The clients that wait for a step, oldest first, from `firstWaiting` on. Bound: each connection once.
@@ -100,6 +102,11 @@ struct ExclusiveState {
         guard isKept else { return }
         backOff = wasReused ? 0 : min(2 * backOff + 1, 63)
         (stepsToSkip, isKept, wasReused, isServing) = (backOff, false, false, false)
+    }
+
+    @inline(never)
+    mutating func noteInput(of index: ConnectionIndex, at instant: Instant) {
+        if instant > beganAt { lateSenders.insert(index.offset) }
     }
 
     mutating func enqueue(_ client: SocketID, since: Instant) { waiting.append((client, since)) }
