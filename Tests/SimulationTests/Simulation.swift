@@ -55,6 +55,7 @@ final class Simulation {
         var random = SimulatedRandom(seed: scenario.seed &* 5)
         var directives = [
             "busy-reply-threshold": scenario[.busyReplies] ? "10" : "0", "hotkeys-min-rate": "1",
+            "core-realtime": "no",
             "hotkeys-factor": "1",
             "appendfsync": scenario[.fsyncAlways] ? "always" : "everysec", "auto-aof-rewrite-percentage": "0",
             "hotkeys-read-copies": scenario[.readCopies] ? "yes" : "no", "cluster-announce-ip": "10.0.0.1",
