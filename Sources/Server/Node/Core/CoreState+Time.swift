@@ -11,9 +11,19 @@ extension CoreState {
     /// - Parameter look: reads the wall clock, and after it the monotonic clock.
     @inline(__always)
     mutating func readClock(at instant: Instant, cycles: UInt64, look: () -> (wall: Int64, after: Instant)) {
-        let nanos = background.clock.read(at: instant, node.wallClock, look: look)
+        let setBack = node.wallClock.setBackMillis.load(ordering: .relaxed)
+        let nanos =
+            background.clock.mustLook(at: instant, setBackMillis: setBack)
+            ? readWall(at: instant, seen: look())
+            : Int64(bitPattern: instant.nanoseconds) &+ background.clock.offset
         clock.read(wallNanos: nanos, cycles: cycles, milliCycles: tuning.milliCycles)
         advanceTime()
+    }
+
+    /// Not inlined, since it counts a reference.
+    @inline(never)
+    private mutating func readWall(at instant: Instant, seen: (wall: Int64, after: Instant)) -> Int64 {
+        background.clock.read(at: instant, node.wallClock) { seen }
     }
 
     /// Time goes on in the middle of a turn too. Otherwise a lock that is taken behind something slow would have expired before its

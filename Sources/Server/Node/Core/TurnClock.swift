@@ -13,6 +13,12 @@ struct TurnClock {
 
     init() {}
 
+    /// Whether `offset` is out of date.
+    @inline(__always)
+    func mustLook(at instant: Instant, setBackMillis: Int64) -> Bool {
+        instant >= nextLook || setBackMillis != self.setBackMillis
+    }
+
     /// Nanoseconds since 1970 at an instant that has just passed.
     /// - Parameter look: reads the wall clock, and after it the monotonic clock.
     @inline(__always)
@@ -20,7 +26,7 @@ struct TurnClock {
         at instant: Instant, _ setting: WallClockSetting, look: () -> (wall: Int64, after: Instant)
     ) -> Int64 {
         let now = Int64(bitPattern: instant.nanoseconds)
-        if instant >= nextLook || setBackMillis != setting.setBackMillis.load(ordering: .relaxed) {
+        if mustLook(at: instant, setBackMillis: setting.setBackMillis.load(ordering: .relaxed)) {
             nextLook = instant.advanced(byNanoseconds: Self.nanosBetweenLooks)
             // The thread may be held up between the readings, so they only bound the offset.
             let (wall, after) = look()
