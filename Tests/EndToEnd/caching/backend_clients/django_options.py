@@ -223,6 +223,8 @@ class Options(unittest.TestCase):
                 with self.subTest(name, backend=backend):
                     overlap = Overlap(5)
                     cache = handler(backend, {**options, "connection_class": overlap.connection_class}, **params)["default"]
+                    # Django makes a backend's pool at its first call, without a lock.
+                    cache.delete("other")
                     self.assertEqual(overlap.on_threads(lambda cache=cache: cache.get("hit")).count(7), 2)
 
     def test_a_pool_ends_with_its_backend_and_without_a_limit_the_process_has_one(self) -> None:
