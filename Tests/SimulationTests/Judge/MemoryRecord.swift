@@ -32,12 +32,12 @@ final class MemoryRecord {
         (peak, groupPeak) = (max(peak, bytes), max(groupPeak, groupBytes))
     }
 
-    /// Each core may add one request's growth to a limit, and to the eighth of it that writes which cannot wait may take.
+    /// Each core may add one request's growth to a limit, and to the 64th of it that a write does not wait for.
     /// - Parameter waitingBytes: the most that unanswered requests have carried. What has been admitted is stored.
     func judge(cores: Int, waitingBytes: Int) throws(Finding) {
         for (name, most, peak) in [("the node", limit, peak), ("the key group", groupLimit, groupPeak)]
         where most > 0 {
-            guard peak > most + most / 8 + cores * growthMax + waitingBytes else { continue }
+            guard peak > most + most / 64 + cores * growthMax + waitingBytes else { continue }
             throw Finding(
                 .limit,
                 "\(name) has held \(peak) bytes under a limit of \(most), though no request added more than \(growthMax)"
