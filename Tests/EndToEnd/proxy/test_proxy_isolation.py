@@ -117,10 +117,14 @@ def test_a_long_text_is_not_copied_for_each_call_under_way(proxy, nodes):
     assert proxy.ask("SCRIPT", "LOAD", text) == digest(text).encode()
     for node in nodes:
         node.run("SCRIPT", "FLUSH")
-    texts = calls(nodes, "eval")
+
+    def received():
+        return sum(int(node.info("stats")["total_net_input_bytes"]) for node in nodes)
+
+    before = received()
     with log_in(proxy, "app") as client:
         assert client.pipeline([("EVALSHA", digest(text), 1, key) for key in keys]) == [b":1\r\n"] * len(keys)
-    assert calls(nodes, "eval") - texts < len(keys) / 10
+    assert received() - before < len(text) * len(keys) / 10
 
 
 def test_a_script_that_exists_outlasts_the_next_drop(cluster):
