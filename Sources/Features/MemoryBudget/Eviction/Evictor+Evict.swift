@@ -33,15 +33,13 @@ extension Evictor {
     /// the machine is slow would be an error that nobody could explain. A write is refused only if nothing is left to evict. But
     /// after some writes the others wait for the next turn, because no client is answered before this turn ends.
     /// - Parameter mayWait: if false, this core evicts whatever keys it has. The answer is then `later` only if those are too few to
-    ///   pay for its earlier writes, by its share of an eighth of the limit.
+    ///   pay for its earlier writes, by an eighth of the limit.
     mutating func makeRoom(
         _ bytes: Int, mayWait: Bool = true, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
     ) -> Room {
         if !pressure(of: shard).isOver { return .made }
         var room = evictForWrite(of: bytes, mayWait: mayWait, on: &shard, locks: locks, at: moment)
-        if room == .later, !mayWait, unpaidGrowth(of: shard) <= scale / min(64, 8 * coreCount) {
-            room = .made
-        }
+        if room == .later, !mayWait, unpaidGrowth(of: shard) <= scale / 8 { room = .made }
         if room == .made { work.hasAdmitted = true }
         if room == .none { (work.lackedRoomBefore, work.lackedRoomAt) = (work.lackedRoomAt, moment.instant) }
         return room
