@@ -3,12 +3,12 @@ import Reactor
 /// A feature, a kind of request or a disturbance. Each seed turns on a random subset, since some of them hide others.
 enum Switch: String, CaseIterable, Sendable {
     // The node.
-    case cluster, corePorts, strictOrder, aof, fsyncAlways, replica, syncReplicas
+    case cluster, corePorts, strictOrder, aof, fsyncAlways, backgroundWrites, replica, syncReplicas
     case memoryLimit, keyGroup, compression, readCopies, oneTag, keyEvents, twoDatabases, keptSteps
 
     // Requests.
     case transactions, watches, scripts, computedKeys, messages, tracking, blocking, wholeShards
-    case largeValues, largeReads, deepPipelines
+    case largeValues, largeReads, deepPipelines, floods, repeatedKeys
 
     // Disturbances.
     case slowCommands, slowScripts, busyReplies, stalls, clockSteps, slowDisk, slowReaders, leavingClients
@@ -20,8 +20,12 @@ enum Switch: String, CaseIterable, Sendable {
         case .largeReads: 30
         case .oneTag, .compression, .syncReplicas, .largeValues: 10
         case .cluster, .strictOrder, .replica, .keyGroup, .clockSteps, .leavingClients, .pauses: 6
-        case .transactions, .scripts, .stalls, .slowCommands, .messages, .keptSteps, .busyReplies: 2
-        case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies: 3
+        case .transactions, .scripts, .stalls, .slowCommands, .messages, .keptSteps, .busyReplies,
+            .repeatedKeys:
+            2
+        case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies, .floods, .backgroundWrites,
+            .slowDisk:
+            3
         default: 4
         }
     }
@@ -51,7 +55,7 @@ struct Scenario: Sendable, CustomStringConvertible {
         case .replica: return !self[.cluster]
         case .syncReplicas, .cutLinks: return self[.replica]
         case .aofStarts: return !self[.aof]
-        case .rewrites, .fsyncAlways: return self[.aof] || self[.aofStarts]
+        case .rewrites, .fsyncAlways, .backgroundWrites: return self[.aof] || self[.aofStarts]
         case .watches: return self[.transactions]
         case .computedKeys, .slowScripts: return self[.scripts]
         case .busyReplies: return self[.slowScripts]

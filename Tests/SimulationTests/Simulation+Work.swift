@@ -68,7 +68,9 @@ extension Simulation {
     }
 
     private func sendPipeline(by client: Client) {
-        for _ in 0..<min(requestsLeft, 1 + random.below(depthMax)) {
+        let isFlood = scenario[.floods] && random.once(in: 6)
+        generator.beginPipeline(isFlood: isFlood)
+        for _ in 0..<min(requestsLeft, 1 + random.below(isFlood ? 60 : depthMax)) {
             requestsLeft -= 1
             for request in generator.requests(for: client, history, wallMillis: scheduler.wallMillis) {
                 send(request, by: client)

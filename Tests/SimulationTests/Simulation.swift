@@ -55,8 +55,7 @@ final class Simulation {
         var random = SimulatedRandom(seed: scenario.seed &* 5)
         var directives = [
             "busy-reply-threshold": scenario[.busyReplies] ? "10" : "0", "hotkeys-min-rate": "1",
-            "core-realtime": "no",
-            "hotkeys-factor": "1",
+            "core-realtime": "no", "hotkeys-factor": "1",
             "appendfsync": scenario[.fsyncAlways] ? "always" : "everysec", "auto-aof-rewrite-percentage": "0",
             "hotkeys-read-copies": scenario[.readCopies] ? "yes" : "no", "cluster-announce-ip": "10.0.0.1",
             "pipeline-order": scenario[.strictOrder] ? "strict" : "parallel", "value-compression-idle": "0",
@@ -65,7 +64,7 @@ final class Simulation {
         ]
         let flags: [(Switch, String)] = [
             (.cluster, "cluster-enabled"), (.corePorts, "core-ports"), (.aof, "appendonly"),
-            (.compression, "value-compression"),
+            (.compression, "value-compression"), (.backgroundWrites, "aof-background-writes"),
         ]
         for (name, directive) in flags where scenario[name] { directives[directive] = "yes" }
         primary = try Machine(seed: scenario.seed, cores: scenario.cores, directives: directives)

@@ -120,11 +120,13 @@ package struct CoreMemory {
 
     /// See `Evictor.makeRoom`.
     package mutating func makeRoom(
-        _ bytes: Int, in scope: KeyScope = .all, mayWait: Bool = true, on shard: inout Shard,
+        _ bytes: Int, in scope: KeyScope = .all, patience: Patience = .forThisCore, on shard: inout Shard,
         locks: some KeyLocks,
         at moment: Moment
     ) -> Room {
-        withEvictor(of: scope) { $0.makeRoom(bytes, mayWait: mayWait, on: &shard, locks: locks, at: moment) }
+        withEvictor(of: scope) {
+            $0.makeRoom(bytes, patience: patience, on: &shard, locks: locks, at: moment)
+        }
             ?? .made
     }
 

@@ -34,6 +34,10 @@ struct Generator {
     private var serial = 0
     /// In a cluster, the hash tag of the request that is being made.
     private var tag: Int?
+    /// The only command of the pipeline that is being made, if that is a flood.
+    private var flood: Template?
+    /// The key that this pipeline has named last.
+    private var latestKey: Int?
 
     private static let exists = Template("EXISTS $k")
     private static let get = Template("GET $s")
@@ -82,9 +86,20 @@ struct Generator {
 
     // MARK: Requests
 
+    /// - Parameter isFlood: it repeats one command, as a batch job does.
+    mutating func beginPipeline(isFlood: Bool) {
+        (flood, latestKey) = (isFlood ? random.pick(templates) : nil, nil)
+    }
+
     /// One request, or WATCH and its transaction. Empty if all spellings of a command are in use.
     mutating func requests(for client: Client, _ history: History, wallMillis: Int64) -> [Request] {
         tag = scenario[.cluster] ? random.pick(space.keys).tag : nil
+        if let flood {
+            guard let operation = operation(flood, key: nil, wallMillis: wallMillis),
+                history.spell([operation], &random)
+            else { return [] }
+            return [command(operation)]
+        }
         if scenario[.messages], random.once(in: 8) {
             serial += 1
             return [Request(.message, wire: [["PUBLISH", "news", "\(serial)"].map { Array($0.utf8) }])]
@@ -193,7 +208,14 @@ struct Generator {
             if let family { return key.family == family }
             return key.family != .hyperLogLog && !(expiresFields && key.family == .hash)
         }
-        return choices.isEmpty ? nil : random.pick(choices)
+        guard !choices.isEmpty else { return nil }
+        var key = random.pick(choices)
+        // Applications return to the key that they have just used, and write to the keys that they read most.
+        if scenario[.repeatedKeys], flood == nil, random.once(in: 3) {
+            key = [latestKey, hotKey].compactMap { $0 }.first(where: choices.contains) ?? key
+        }
+        latestKey = key
+        return key
     }
 
     private mutating func word(_ word: String, wallMillis: Int64) -> [UInt8] {

@@ -10,6 +10,17 @@ package enum Room {
     case none
 }
 
+/// For whose eviction a write above a limit waits.
+package enum Patience {
+    /// It holds its keys, or is next in their queues. This core then evicts whatever keys it has, and the answer is `later` only if
+    /// those are too few to pay for its earlier writes, by an eighth of the limit.
+    case none
+    /// Until what this core's earlier writes have added is evicted.
+    case forThisCore
+    /// Until the whole excess is. It writes on other shards, and their owners do not judge it.
+    case forAllCores
+}
+
 /// When keys go although no write waits for it.
 package enum EvictionPace {
     /// From 95 % of the limit on, for what comes in.
@@ -32,14 +43,13 @@ extension Evictor {
     /// No clock stops the eviction for what a write brings: it is work in proportion to the write itself, and refusing a write because
     /// the machine is slow would be an error that nobody could explain. A write is refused only if nothing is left to evict. But
     /// after some writes the others wait for the next turn, because no client is answered before this turn ends.
-    /// - Parameter mayWait: if false, this core evicts whatever keys it has. The answer is then `later` only if those are too few to
-    ///   pay for its earlier writes, by an eighth of the limit.
     mutating func makeRoom(
-        _ bytes: Int, mayWait: Bool = true, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
+        _ bytes: Int, patience: Patience = .forThisCore, on shard: inout Shard, locks: some KeyLocks,
+        at moment: Moment
     ) -> Room {
         if !pressure(of: shard).isOver { return .made }
-        var room = evictForWrite(of: bytes, mayWait: mayWait, on: &shard, locks: locks, at: moment)
-        if room == .later, !mayWait, unpaidGrowth(of: shard) <= scale / 8 { room = .made }
+        var room = evictForWrite(of: bytes, patience: patience, on: &shard, locks: locks, at: moment)
+        if room == .later, patience == .none, unpaidGrowth(of: shard) <= scale / 8 { room = .made }
         if room == .made { work.hasAdmitted = true }
         if room == .none { (work.lackedRoomBefore, work.lackedRoomAt) = (work.lackedRoomAt, moment.instant) }
         return room
@@ -53,13 +63,14 @@ extension Evictor {
     }
 
     private mutating func evictForWrite(
-        of bytes: Int, mayWait: Bool, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
+        of bytes: Int, patience: Patience, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
     ) -> Room {
         guard settings.policy != .noEviction else { return .none }
-        let slice = Cycles.ticks(micros: EvictionWork.microsPerTurn)
+        let (slice, mayWait) = (Cycles.ticks(micros: EvictionWork.microsPerTurn), patience != .none)
         if mayWait, work.cyclesThisTurn > slice { return .later }
         surveyIfDue(&shard, isEvicting: true, at: moment)
-        let (unpaid, instant) = (unpaidGrowth(of: shard), moment.instant)
+        let unpaid = patience == .forAllCores ? pressure(of: shard).excess : unpaidGrowth(of: shard)
+        let instant = moment.instant
         let wanted = min(pressure(of: shard).excess, bytes + unpaid)
         let othersHaveKeys = coreCount > 1 && others.evictable > 0
         var choice = Choice()

@@ -19,12 +19,13 @@ extension CoreState {
         // Nothing is evicted during CLIENT PAUSE.
         guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
         for group in demand.groups {
-            let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy, mayWait: demand.mayWait)
+            let room = makeRoom(
+                for: bytes, in: .group(group), isCopy: demand.isCopy, patience: demand.patience)
             if room == .none, demand.isImport, memory.groups.isNearItsMax(group, on: shard) { continue }
             guard room == .made else { return room == .later ? .later : .groupIsFull(group) }
         }
         var room = makeRoom(
-            for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, mayWait: demand.mayWait)
+            for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, patience: demand.patience)
         if room == .none, demand.bytesToFit == 0, let group = demand.soleGroup {
             room = memory.evictOwnKeys(of: group, for: bytes, on: &shard, at: moment)
         }

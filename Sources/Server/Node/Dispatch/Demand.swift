@@ -1,4 +1,5 @@
 import Commands
+import MemoryBudget
 
 /// What a command, a transaction, a script or a woken client asks of the node.
 struct Demand {
@@ -12,8 +13,7 @@ struct Demand {
     var bytesOverLimit: Int?
     /// The size of a large value under `noeviction`, which is let in only if it fits.
     var bytesToFit = 0
-    /// False if it holds its keys, or is next in their queues. `later` then means that this core cannot pay for its earlier writes.
-    var mayWait = true
+    var patience = Patience.forThisCore
     /// The bytes come from another node or a backup.
     var isCopy = false
     /// They come with a slot. Its former owner may have been a little above its limit.

@@ -78,8 +78,9 @@ extension CoreState {
     @inline(never)
     mutating func makeRoom(
         for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false, bytesToFit: Int = 0,
-        mayWait: Bool = true
+        patience: Patience = .forThisCore
     ) -> Room {
+        let mayWait = patience != .none
         memory.followGrowth(of: shard)
         // What other cores have freed within this turn decides over a refusal.
         if scope == .all, coreCount > 1, tuning.eviction.policy == .noEviction { memory.readTotals() }
@@ -113,7 +114,7 @@ extension CoreState {
             followTime(to: Cycles.now())
         }
         return memory.makeRoom(
-            bytes, in: scope, mayWait: mayWait, on: &shard, locks: ordering.locks, at: moment)
+            bytes, in: scope, patience: patience, on: &shard, locks: ordering.locks, at: moment)
     }
 
     private mutating func isOverLimit(of scope: KeyScope, with bytes: Int) -> Bool {

@@ -170,7 +170,7 @@ extension CoreState {
     private func demand(bytes: Int, keys: Int, mayWait: Bool) -> Demand {
         var demand = Demand(
             flags: .unrefused, bytesOverLimit: WriteCost.bytesBrought(byteCount: bytes, keys: keys))
-        demand.mayWait = mayWait
+        if !mayWait { demand.patience = .none }
         return demand
     }
 
@@ -277,7 +277,7 @@ extension CoreState {
         var admission = admit(demand)
         if case .later = admission, mayWait {
             ordering.scriptsWaitSince = since
-            demand.mayWait = false
+            demand.patience = .none
             if instant >= since.advanced(byMillis: Self.scriptPatienceMillis) { admission = admit(demand) }
         }
         switch admission {

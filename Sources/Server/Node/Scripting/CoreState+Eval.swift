@@ -208,6 +208,10 @@ extension CoreState {
                 byteCount: call.arguments.byteCount, keys: request.keyCount)
             let keys = call.command.keyIndices(in: call.arguments)
             demand.groups = memory.groups.limitedGroups(of: keys, in: call.arguments, on: shard)
+            let core = request.keyCount > 0 ? owner(of: call.arguments[3]) : id
+            if exclusive.isServing || !fits(on: core, request, call.arguments) {
+                demand.patience = .forAllCores
+            }
         }
         let isInTransaction = call.flags.contains(.holdsKeys)
         let admission = admit(demand)

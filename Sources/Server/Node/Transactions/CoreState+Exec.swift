@@ -51,6 +51,7 @@ extension CoreState {
             if isPausable(index, .exec) { demand.pausesAs = writes ? .write : .readonly }
             if transaction.needsMemory { needs.insert(.denyOOM) }
             if !needs.isEmpty, isOverMemory { demand.bytesOverLimit = transaction.commands.body.bytes.count }
+            if transaction.runsScripts { demand.patience = .forAllCores }
         }
         let admission = admit(demand)
         if dependsOnEarlierRequests(admission, of: index) { return stopUntilAnswered(index) }
