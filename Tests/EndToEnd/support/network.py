@@ -66,6 +66,10 @@ class Network:
         finally:
             _check(_libc.setns(self._hub, CLONE_NEWNET))
 
+    def unplug(self, host):
+        """Takes the host off the bridge for good. Nobody gets a reset."""
+        _ip(f"link set port{host.rpartition('.')[2]} nomaster")
+
     @contextlib.contextmanager
     def partition(self, side, others=None):
         """Silently drops all packets between the hosts of `side` and the others, by sending them to a MAC address that nobody has."""
