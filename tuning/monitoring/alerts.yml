@@ -12,6 +12,7 @@ groups:
             Run `coronet cluster status NODE` against another node: has a replica taken over?
             If the process is gone, read the end of its log and start it again.
             If /healthz answers but /metrics gives 503, one core is blocked; look at SLOWLOG GET afterwards.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       - alert: CoronetSlotsUncovered
         expr: max by (cluster) (coronet_cluster_slots_uncovered) > 0
@@ -23,6 +24,7 @@ groups:
             Requests for these slots fail. `coronet cluster status NODE` names the node.
             Restart it. Only if it is gone for good, run CLUSTER FAILOVER FORCE on its replica: the shard then keeps only what that replica has.
             If only some nodes report this, they are cut off from the others: check the cluster bus port.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       # These two cover every condition of INFO health. Loading is left out, since a large node takes minutes at each start.
       - alert: CoronetRefusingRequests
@@ -33,6 +35,7 @@ groups:
           summary: "{{ $labels.instance }} refuses requests: {{ $labels.condition }}"
           runbook: |
             INFO health on the node, its status page and `coronet cluster check NODE` give the cause and the remedy.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       - alert: CoronetAtRisk
         expr: coronet_health_condition == 1 or coronet_health_condition{condition="data_not_loaded"}
@@ -42,6 +45,7 @@ groups:
           summary: "{{ $labels.instance }} is not ready for a failover or restart: {{ $labels.condition }}"
           runbook: |
             INFO health on the node, its status page and `coronet cluster check NODE` give the cause and the remedy.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       - alert: CoronetSettingsDiffer
         expr: count by (cluster) (count_values by (cluster) ("digest", coronet_shared_settings_digest and coronet_cluster_up)) > 1
@@ -52,6 +56,7 @@ groups:
           runbook: |
             A failover would change how the cluster behaves. `coronet cluster check NODE` names the settings and the nodes.
             Set them alike with `coronet cluster config set NODE NAME VALUE`.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       - alert: CoronetVersionsDiffer
         expr: count by (cluster) (count by (cluster, version) (coronet_version_info and ignoring (version) coronet_cluster_up)) > 1
@@ -61,6 +66,7 @@ groups:
           summary: "The members of the cluster run {{ $value }} versions"
           runbook: |
             Finish the upgrade with `coronet cluster restart NODE --command COMMAND`. `coronet cluster check NODE` names the nodes.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       - alert: CoronetSaveFailed
         expr: coronet_rdb_last_save_ok * coronet_aof_last_write_ok * coronet_aof_last_rewrite_ok == 0
@@ -89,6 +95,7 @@ groups:
             Nothing can take over if this node fails. After a failover, restart the old primary: it returns as a replica.
             On a replica that is running, INFO replication gives the cause in master_link_last_error.
             For a lost host, use `coronet cluster replace DEAD NEW --via NODE`.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       - alert: CoronetReplicationLag
         expr: coronet_replica_lag_seconds > 0.1 and coronet_replica_online == 1
@@ -98,8 +105,9 @@ groups:
           summary: "Replica {{ $labels.replica }} is {{ $value | humanizeDuration }} behind"
           runbook: |
             A failover now would lose the writes of that time.
-            Compare the replica's core load with its primary's in `coronet top`, and check the network between them.
+            Compare the replica's core load with its primary's in `coronet top NODE`, and check the network between them.
             Move reads off the replica, or spread the writes over more primaries.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       # The floors on traffic, here and below, keep idle nodes quiet.
       - alert: CoronetHitRateLow
@@ -122,7 +130,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} evicts more than a tenth of its keys every minute"
           runbook: |
-            The working set does not fit. Look for a bulk load, or for large values with `redis-cli --bigkeys`.
+            The working set does not fit. Look for a bulk load, or for large values with `redis-cli --bigkeys` and your TLS and login options.
             Check coronet_memory_clients_bytes: client buffers count toward maxmemory.
             Raise maxmemory or add a primary. allkeys-lfu resists scans better than allkeys-lru.
 
@@ -160,11 +168,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a hot key"
           runbook: |
-            HOTKEYS or `coronet top` names it. More primaries will not help, because one node owns the key.
+            HOTKEYS or `coronet top NODE` names it. More primaries will not help, because one node owns the key.
             GET of a string is spread over that node's cores by read copies, but not on core ports: see
             hot_key_copy_reads in INFO coronet. If the node is still busy, or other commands read the key, use
             `coronet proxy --hot-keys` (strings only), CLIENT TRACKING or replicas.
             If it is mostly written, split it into several keys.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
 
       # A follower that waits to take over reports a growing lag, so the smallest counts.
       - alert: CoronetPostgresLag

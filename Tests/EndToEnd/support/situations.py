@@ -298,6 +298,7 @@ class SentinelShard(Shard):
         eventually(self.sentinel.knows_a_replica_in_sync, "the sentinel does not find the replica")
 
     def _detect_failures(self):
+        """Sentinel has no setting for AGE_FACTOR. So a link that is down must have been so for under 20 s; it takes a test under 1 s."""
         assert ask(self.sentinel, "SENTINEL", "SET", "coronet", "down-after-milliseconds", DETECTION_MILLIS) == b"OK"
 
     def serves(self):
