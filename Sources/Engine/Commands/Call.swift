@@ -120,7 +120,9 @@ extension Call {
     func start(ofTTL ttl: Int64) -> Int64 { ttl > 0 ? presentMillis : now.rawValue }
 
     /// Whether a key that is to expire then is gone at once. Not where a log is replayed: what follows there may prolong it.
-    func isOver(_ deadline: UnixMillis) -> Bool { deadline <= now && !flags.contains(.replays) }
+    func isOver(_ deadline: UnixMillis, on shard: borrowing Shard) -> Bool {
+        deadline <= now && !flags.contains(.replays) && !shard.keepsPastDeadlines
+    }
 
     /// How long a string may grow. Another node has accepted a replayed write under its own `proto-max-bulk-len`.
     var stringLimit: Int { flags.contains(.replays) ? max(stringLengthMax, Int(Int32.max)) : stringLengthMax }

@@ -14,6 +14,8 @@ package final class CorePanel: Sendable {
     package let isDrained = Atomic<Bool>(false)
     /// When its current turn began, in nanoseconds of `Instant`; the largest number between two turns.
     package let turnBeganAt = Atomic<UInt64>(.max)
+    /// In a cluster: a replication offset behind its clients' last write.
+    package let lastWriteOffset = Atomic<Int64>(0)
     private let paddingAfter = SIMD8<UInt64>()
 
     package init() {}

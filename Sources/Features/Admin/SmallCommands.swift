@@ -32,16 +32,6 @@ package enum SmallCommands {
         return false
     }
 
-    /// CLIENT IMPORT-SOURCE ON | OFF, as Valkey answers without `import-mode`.
-    package static func importSource(_ arguments: Arguments, reply: inout ReplyWriter) {
-        if arguments[2].spells("off") { return reply.ok() }
-        if arguments[2].spells("on") {
-            reply.error("ERR Server is not in import mode")
-        } else {
-            reply.syntaxError()
-        }
-    }
-
     /// LOLWUT [VERSION version] [columns [rows]]
     package static func lolwut(_ arguments: Arguments, reply: inout ReplyWriter) {
         let isVersioned = arguments.count > 2 && arguments[1].text.lowercased() == "version"

@@ -83,8 +83,8 @@ package struct ClusterInputs {
     /// The data has been loaded.
     package var isServing = false
     package var isStopping = false
-    /// It is stopping, and its files have all of its writes.
-    package var stopsWithData = false
+    /// Set while it is stopping and its files have all of its writes: the offset at which the last one ends.
+    package var savedOffset: Int64?
     /// The AOF refuses writes, or makes them wait for a stalled disk.
     package var cannotLog = false
     package var flushCount = 0
@@ -94,6 +94,8 @@ package struct ClusterInputs {
     package var isPrimaryLinkUp = false
     /// Nil on a replica that holds no complete copy.
     package var millisSinceContact: Int64?
+    /// See `ReplicationStatus.millisSinceStream`.
+    package var millisSinceStream: Int64?
     /// The position of a complete copy that has yet to catch up.
     package var laggingCopy: HistoryPosition?
     /// The data is still what was loaded at the start.

@@ -78,6 +78,7 @@ extension ClusterOptions {
         manualFailoverTimeout = cluster.manualFailoverMillis
         banTime = cluster.banSeconds * 1000
         replicaValidityFactor = cluster.replicaValidityFactor
+        savedWritesTimeout = cluster.savedWritesMillis
         replicationPingPeriod = cluster.replicationPingSeconds * 1000
         neverFailsOver = cluster.neverFailsOver
         migrationBarrier = cluster.migrationBarrier

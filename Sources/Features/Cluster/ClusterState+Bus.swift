@@ -22,7 +22,7 @@ extension ClusterState {
 
     /// Takes a connection to the bus port. The bus has no password, so protected mode applies to it as to clients.
     package func accept(_ link: Link, isProtected: Bool, _ inputs: ClusterInputs, links: inout Links) {
-        guard let bus, bus.machine.acceptsLinks else { return links.close(link, reason: "not started") }
+        guard let bus else { return links.close(link, reason: "not started") }
         bus.accept(link, isProtected: isProtected, inputs, &links)
     }
 

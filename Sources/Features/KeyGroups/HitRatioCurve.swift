@@ -14,7 +14,8 @@ enum CurveStatus: String, Error, Sendable {
         case .replica: "a replica has no hit-ratio curve: ask its primary"
         case .noLimit: "the hit-ratio curve needs maxmemory to be set"
         case .noEviction: "the hit-ratio curve needs a maxmemory-policy that evicts"
-        case .tooLittleTraffic: "too little traffic so far for a hit-ratio curve"
+        case .tooLittleTraffic:
+            "too little traffic so far for a hit-ratio curve: a cache that evicts must first evict three times the keys that it holds"
         }
     }
 }
@@ -52,7 +53,7 @@ struct HitRatioCurve {
                 }
             }
         }
-        guard sampledReads >= Self.sampledReadsMin else { return nil }
+        guard sampledReads >= Self.sampledReadsMin, !shards.contains(where: \.isWarmingUp) else { return nil }
         var ratios = misses.map { min(max(1 - $0 / reads, 0), 1) }
         // Where more memory seems to do harm, that is the sample's noise.
         for size in CurveSizes.present + 1..<ratios.count {

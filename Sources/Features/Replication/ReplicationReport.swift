@@ -71,7 +71,9 @@ extension ReplicationState {
         (report.now, report.settings) = (instant.millis, settings)
         // A node is reported as a primary only once it takes writes.
         report.primary = coordinator.target ?? coordinator.formerTarget
-        (report.downSince, report.lastError) = (coordinator.downSince, coordinator.lastError)
+        // Sentinel passes over a replica whose link has been down for long. Catching up is no part of that time.
+        report.downSince = [coordinator.downSince, coordinator.streamedAt].compactMap { $0 }.max()
+        report.lastError = coordinator.lastError
         if let session = coordinator.session, !session.link.isClosed {
             report.heardAt = session.heardAt
             switch session.stage {
@@ -145,7 +147,8 @@ extension InfoLines {
         for (number, replica) in status.roster.replicas.enumerated() {
             let offset = replica.offset ?? 0
             var parts = [
-                "ip=\(replica.address.host)", "port=\(replica.address.port)",
+                "ip=\(replica.address.host)",
+                "port=\(replica.role.hidesPort ? -1 : Int(replica.address.port))",
                 "state=\(replica.stage.rawValue)", "offset=\(offset)",
                 "lag=\(max(0, status.now - replica.acknowledgedAt) / 1000)",
                 "lag_bytes=\(max(0, status.offset - offset))",

@@ -23,6 +23,7 @@ package struct ReplicationState: ~Copyable {
     package internal(set) var isDemoting = false
     /// Expired keys stay: the node stops, or does not know its role yet.
     var holdsExpiry = false
+    package var importMode = ImportMode()
     /// Used on the first core only. Set while this primary's data may be older than its replicas'.
     package var refusesSync = false
     var isLinkUp = false
@@ -79,6 +80,7 @@ package struct ReplicationState: ~Copyable {
         self.journal = journal
         self.disk = disk
         self.logger = logger
+        importMode.isConfigured = settings.isImporting
         guard !settings.primaryHost.isEmpty else { return }
         (isInUse, isReplica) = (true, true)
         coordinator.target = NodeAddress(host: settings.primaryHost, port: settings.primaryPort)
@@ -90,6 +92,7 @@ package struct ReplicationState: ~Copyable {
 
     package mutating func apply(_ tuning: ReplicationTuning) {
         self.tuning = tuning
+        importMode.isConfigured = settings.isImporting
         if coordinator.hasHistory { journal.setBacklog(bytes: settings.backlogBytes) }
     }
 
@@ -168,7 +171,7 @@ package final class SharedReplication: Sendable {
     func changeRoster(_ change: (inout ReplicaRoster) -> Void) {
         lockedRoster.withLock { roster in
             change(&roster)
-            let online = roster.replicas.filter(\.stage.getsStream)
+            let online = roster.replicas.filter { $0.stage.getsStream && !$0.role.isImport }
             offsets.publish(applied: online.compactMap(\.offset), synced: online.compactMap(\.syncedOffset))
         }
     }

@@ -39,6 +39,11 @@ extension Directive {
             "cluster-replica-validity-factor", alias: "cluster-slave-validity-factor", .natural, "10", .live,
             .honoured, .cluster, "node timeouts for which a disconnected replica stays electable; 0: always"),
         .init(
+            "cluster-saved-writes-timeout", .integer(-1...Int64(Int32.max)), "60000", .live, .honoured,
+            .cluster,
+            "milliseconds that a shard waits for a primary which has stopped with saved writes that no replica has; -1: no limit"
+        ),
+        .init(
             "cluster-replica-no-failover", alias: "cluster-slave-no-failover", .flag, "no", .live,
             .honoured, .cluster, "never fail over to this replica automatically"),
         .init(

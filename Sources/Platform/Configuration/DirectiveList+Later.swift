@@ -137,9 +137,6 @@ extension Directive {
             "call itself Redis"),
         .init("hash-seed", .text, "", .atStart, .accepted(Later.defaults), .memory, "seed of the tables"),
         .init(
-            "import-mode", .flag, "no", .live, .refused("keys expire here whoever sends them"), .memory,
-            "nothing expires while data comes in"),
-        .init(
             "log-timestamp-format", .choice(["legacy", "iso8601", "milliseconds"]), "legacy", .live,
             .accepted("times are ISO 8601"), .logs, "how times are written"),
         .init(

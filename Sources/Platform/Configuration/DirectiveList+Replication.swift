@@ -21,6 +21,9 @@ extension Directive {
             "a standalone replica keeps its keys if the primary's data is `unrelated` (it restarted empty), or also if it is `older`"
         ),
         .init(
+            "import-mode", .flag, "no", .live, .honoured, .replication,
+            "neither expire nor evict keys, while a tool copies another server into this one"),
+        .init(
             "replica-priority", alias: "slave-priority", .natural, "100", .live, .honoured, .replication,
             "Sentinel promotes lower values first, and 0 never"),
         .init(

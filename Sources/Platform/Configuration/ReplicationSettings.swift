@@ -21,6 +21,8 @@ package struct ReplicationSettings: Sendable, Equatable {
     /// `repl-diskless-load`
     package var loadMode: LoadMode
     package var usesConnectionPerCore: Bool
+    /// `import-mode`
+    package var isImporting: Bool
     /// `replica-refuse-full-sync`
     package var refusedFullSyncs: String
     /// 0 where either of the `min-replicas-*` directives is.
@@ -64,6 +66,7 @@ package struct ReplicationSettings: Sendable, Equatable {
             default: .memoryThenFile
             }
         usesConnectionPerCore = store.flag("repl-connection-per-core")
+        isImporting = store.flag("import-mode")
         refusedFullSyncs = store["replica-refuse-full-sync"]
         lagSecondsMax = store.integer("min-replicas-max-lag")
         replicasMin = lagSecondsMax == 0 ? 0 : store.integer("min-replicas-to-write")

@@ -14,6 +14,8 @@ extension Settings {
         package let manualFailoverMillis: Int64
         package let banSeconds: Int64
         package let replicaValidityFactor: Int64
+        /// Negative for no limit.
+        package let savedWritesMillis: Int64
         package let replicationPingSeconds: Int64
         package let neverFailsOver: Bool
         package let migrationBarrier: Int
@@ -39,6 +41,7 @@ extension Settings {
             manualFailoverMillis = store.integer("cluster-manual-failover-timeout")
             banSeconds = store.integer("cluster-blacklist-ttl")
             replicaValidityFactor = store.integer("cluster-replica-validity-factor")
+            savedWritesMillis = store.integer("cluster-saved-writes-timeout")
             replicationPingSeconds = store.integer("repl-ping-replica-period")
             neverFailsOver = store.flag("cluster-replica-no-failover")
             migrationBarrier = store.integer("cluster-migration-barrier")

@@ -28,14 +28,15 @@ package struct JournalBlock: ~Copyable, Sendable {
             return true
         }
 
-        mutating func publish(to journal: Journal, for audience: Journal.Audience) {
+        mutating func publish(to journal: Journal, for audience: Journal.Audience) -> Bool {
             precondition(!isPublished, "a block is published once")
             isPublished = true
-            guard commandCount > 0 else { return }
+            guard commandCount > 0 else { return false }
             if commandCount > 1 { bytes.append(JournalBlock.exec) }
             let start = commandCount > 1 ? 0 : JournalBlock.multi.utf8CodeUnitCount
             journal.append(bytes.bytes.from(start), for: audience, databases: databases)
             bytes.removeAll(keepingCapacity: false)
+            return true
         }
     }
 
@@ -51,8 +52,9 @@ package struct JournalBlock: ~Copyable, Sendable {
         contents.withLock { $0.add(commands, count: count, databases: databases) }
     }
 
-    /// Appends the block to the journal, unless it is empty.
-    package func publish(to journal: Journal, for audience: Journal.Audience) {
+    /// Appends the block to the journal. False if it is empty.
+    @discardableResult
+    package func publish(to journal: Journal, for audience: Journal.Audience) -> Bool {
         contents.withLock { $0.publish(to: journal, for: audience) }
     }
 

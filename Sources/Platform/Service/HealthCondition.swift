@@ -7,6 +7,8 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     case clusterDown = "cluster_down"
     case primaryLinkDown = "primary_link_down"
     case failoverWithheld = "failover_withheld"
+    case slotsUnserved = "slots_unserved"
+    case importMode = "import_mode"
     case saveFailed = "save_failed"
     case aofFailed = "aof_failed"
     case diskStalled = "disk_stalled"
@@ -45,6 +47,7 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     /// Those that earlier versions leave out of their digest. At its default such a directive is left out too, so that they still agree.
     package static let laterSharedDirectives = [
         (name: "key-group", standard: ""), (name: "value-compression", standard: "no"),
+        (name: "cluster-saved-writes-timeout", standard: "60000"),
     ]
 
     /// The conditions that show as different values of one INFO field.
@@ -66,19 +69,20 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     }
 
     /// `check` and `status` describe it themselves, with what the other members say, and for Redis members too.
-    package var isState: Bool { self == .loading || self == .clusterDown || self == .primaryLinkDown }
+    package var isState: Bool { [.loading, .clusterDown, .slotsUnserved, .primaryLinkDown].contains(self) }
 
     package var remedy: String {
         switch self {
         case .loading: "wait; INFO persistence shows the progress"
-        case .clusterDown:
+        case .clusterDown, .slotsUnserved:
             "start any missing primaries, which `coronet cluster check NODE` names; force a failover to a replica only if its primary is gone for good, because \(Self.forcedFailoverRisk)"
         case .primaryLinkDown: "unless a sync is under way, read master_link_last_error in INFO replication"
         case .saveFailed: "fix the cause that the log names, usually a full disk, and run BGSAVE"
         case .aofFailed:
             "fix the cause that the log names, usually a full disk; refused writes then resume by themselves, and only a failed rewrite needs BGREWRITEAOF"
         case .failoverWithheld:
-            "start that primary again; send this replica CLUSTER FAILOVER FORCE only if it is gone for good, because \(Self.forcedFailoverRisk)"
+            "start that primary again; send the replica CLUSTER FAILOVER FORCE only if the primary is gone for good, because \(Self.forcedFailoverRisk)"
+        case .importMode: "let the import end, or run CONFIG SET import-mode no if you have set it"
         case .diskStalled: "check the disk and its mount; the node goes on by itself when the disk answers"
         case .nodesFileFailed:
             "fix the cause that the log names, usually a full disk; the node tries again by itself"
@@ -122,8 +126,12 @@ package struct HealthFinding: Equatable, Sendable {
     /// The cause and the remedy. It has no secrets, paths or key names, since the metrics port shows it to anybody.
     package let message: String
 
-    package init(_ condition: HealthCondition, isFailing: Bool = false, _ cause: String) {
-        (name, self.isFailing, message) = (condition.rawValue, isFailing, condition.message(cause))
+    /// - Parameter remedy: for this cause, in place of the condition's own.
+    package init(
+        _ condition: HealthCondition, isFailing: Bool = false, _ cause: String, remedy: String? = nil
+    ) {
+        (name, self.isFailing) = (condition.rawValue, isFailing)
+        message = remedy.map { "\(cause); \($0)" } ?? condition.message(cause)
     }
 
     private init?(field: String, value: String) {

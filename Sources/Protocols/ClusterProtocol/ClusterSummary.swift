@@ -30,8 +30,7 @@ package struct ClusterSummary: Sendable {
     package let migrations: [Migration]
     package let migrationsCompleted: Int
     package let migrationsFailed: Int
-    /// This replica does not replace its primary, which has stopped with writes that it lacks.
-    package var awaitsPrimary = false
+    package var outages: [SlotOutage] = []
 
     package var uncoveredSlotCount: Int {
         nodes.reduce(Slot.count) { $1.isFailing ? $0 : $0 - $1.slots.count }
@@ -57,7 +56,7 @@ extension ClusterMachine {
         }
         return ClusterSummary(
             isUp: isUp, nodes: nodes, migrations: moves, migrationsCompleted: migrations.completedCount,
-            migrationsFailed: migrations.failedCount, awaitsPrimary: awaitsPrimary)
+            migrationsFailed: migrations.failedCount, outages: outages)
     }
 
     private func summary(of job: MigrationJob, state: String) -> ClusterSummary.Migration {

@@ -13,10 +13,21 @@ package struct ReplicaRoster: Sendable {
         package var getsStream: Bool { self == .catchingUp || self == .online }
     }
 
+    /// What sets a tool that follows the stream apart from a replica.
+    package struct Role: Sendable {
+        /// It cannot take over, so it counts for neither WAIT nor `min-replicas-to-write`.
+        package var isImport = false
+        /// INFO gives its port as -1, which Sentinel ignores.
+        package var hidesPort = false
+
+        package init() {}
+    }
+
     package struct Replica: Sendable {
         /// The client ID of its connection.
         package let id: UInt64
         package let address: NodeAddress
+        package var role = Role()
         package var stage = Stage.awaitingSnapshot
         /// Nil before its first acknowledgement.
         package var offset: Int64?
@@ -37,9 +48,12 @@ package struct ReplicaRoster: Sendable {
 
     package init() {}
 
-    package mutating func add(_ id: UInt64, address: NodeAddress, streamOffset: Int64, now: Int64) {
+    package mutating func add(
+        _ id: UInt64, address: NodeAddress, role: Role = Role(), streamOffset: Int64, now: Int64
+    ) {
         if replicas.isEmpty { (samples, sampledOffset) = ([], streamOffset) }
-        replicas.append(Replica(id: id, address: address, acknowledgedAt: now, joined: (streamOffset, now)))
+        replicas.append(
+            Replica(id: id, address: address, role: role, acknowledgedAt: now, joined: (streamOffset, now)))
     }
 
     package mutating func remove(_ id: UInt64) { replicas.removeAll { $0.id == id } }
@@ -82,7 +96,9 @@ package struct ReplicaRoster: Sendable {
 
     /// How many count for `min-replicas-to-write`.
     package func count(heardWithinSeconds seconds: Int64, now: Int64) -> Int {
-        replicas.count { $0.stage == .online && (now - $0.acknowledgedAt) / 1000 <= seconds }
+        replicas.count {
+            $0.stage == .online && !$0.role.isImport && (now - $0.acknowledgedAt) / 1000 <= seconds
+        }
     }
 
     /// The age of the oldest write that a replica has not acknowledged.

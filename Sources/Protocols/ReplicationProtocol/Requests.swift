@@ -4,6 +4,7 @@ import Wire
 package struct ReplicaOptions: Sendable {
     package private(set) var host: String?
     package private(set) var port: UInt16 = 0
+    package private(set) var role = ReplicaRoster.Role()
     /// It accepts a snapshot whose length is not known in advance.
     package private(set) var acceptsEndMark = false
     /// It accepts a new replication ID with `+CONTINUE`.
@@ -29,8 +30,8 @@ package struct ReplicaOptions: Sendable {
     package mutating func set(_ name: String, to value: String) throws(ReplicationError) {
         switch name.lowercased() {
         case "listening-port":
-            guard let number = UInt16(value) else { throw .notInteger }
-            port = number
+            guard let number = value == "-1" ? 0 : UInt16(value) else { throw .notInteger }
+            (port, role.hidesPort) = (number, value == "-1")
         case "ip-address":
             guard NodeAddress.isHost(value) else {
                 throw ReplicationError("ERR REPLCONF ip-address is not a host name or address")
@@ -38,6 +39,7 @@ package struct ReplicaOptions: Sendable {
             host = value
         case "capa":
             if value.lowercased() == "eof" { acceptsEndMark = true }
+            if value.lowercased() == "import" { role.isImport = true }
             if value.lowercased() == "psync2" { acceptsNewID = true }
             if value.lowercased() == CatchUpProgress.capability { awaitsCatchUpNotice = true }
             if value.lowercased() == "flows" { (acceptsFlows, server) = (true, .coronet) }
@@ -92,7 +94,7 @@ package struct FailoverRequest: Equatable, Sendable {
 
     /// The error reply if a primary with these replicas cannot begin.
     package func refusal(by roster: ReplicaRoster) -> String? {
-        if roster.replicas.isEmpty { return "ERR FAILOVER requires connected replicas." }
+        if roster.replicas.allSatisfy(\.role.isImport) { return "ERR FAILOVER requires connected replicas." }
         if isForced, target == nil || timeoutMillis == nil {
             return "ERR FAILOVER with force option requires both a timeout and target HOST and IP."
         }

@@ -26,6 +26,9 @@ package final class KeyExport {
     /// Sends so many commands to a primary.
     package typealias Send = (_ commands: [UInt8], _ count: Int, _ target: Int) throws -> Void
 
+    /// Gives the deadline that is sent for a key's or a field's own. Both are in milliseconds since 1970.
+    package typealias DeadlineMap = (Int64) throws -> Int64
+
     /// The commands that wait for one primary.
     private final class Outgoing {
         var batch = EffectLog.batch(isOn: true)
@@ -44,6 +47,10 @@ package final class KeyExport {
     package private(set) var otherDatabaseCount = 0
     /// About the memory that each primary needs.
     package private(set) var bytesByTarget: [Int]
+
+    /// Set if a stream of writes follows, which may still prolong what has expired. Such keys and fields are then sent too.
+    package var keepsExpired = false { didSet { shard.isReplaying = keepsExpired } }
+    package var mapDeadline: DeadlineMap?
 
     private let targets: Targets
     private let database: DatabaseIndex
@@ -149,7 +156,9 @@ package final class KeyExport {
         let (request, places) = (bytes, ranges)
         let call = Call(
             .restore, Arguments(bytes: request.span.raw, ranges: places.span), hash: shard.hash(key.span.raw),
-            database: database, now: now)
+            database: database, now: now, flags: keepsExpired ? .replays : [],
+            stringLengthMax: Int(Int32.max),
+            databaseCount: shard.databaseCount)
         Executor.execute(call, on: &shard, reply: &reply)
         guard reply.buffer.bytes.byte(at: 0) == UInt8(ascii: "-") else { return }
         throw BackupError(
@@ -174,7 +183,9 @@ package final class KeyExport {
     private func load(size: Int?, _ progress: (Int) -> Void, _ read: (Range<Int>) throws -> [UInt8]) throws
         -> Contents
     {
-        var loader = RDBLoader(fileSize: size ?? 1 << 50, coreCount: 1, databaseCount: shard.databaseCount)
+        var loader = RDBLoader(
+            fileSize: size ?? 1 << 50, coreCount: 1, databaseCount: shard.databaseCount,
+            only: shard.databaseCount > 1 ? database : nil)
         var store = RDBEntryStore(fileSize: size ?? 1 << 50, coreCount: 1)
         store.presizedKeysMax = 0
         var isDone = false
@@ -199,30 +210,11 @@ package final class KeyExport {
                 }
             }
             try exportShard(openKey: store.openKey)
-            dropOtherDatabases()
             progress(loader.offset)
         }
         expiredCount += store.keysExpired
+        otherDatabaseCount += loader.keysSkipped
         return (loader.libraries, loader.facts)
-    }
-
-    private func dropOtherDatabases() {
-        for other in (0..<shard.databaseCount).map({ DatabaseIndex(number: $0) })
-        where other != database && shard.count(in: other) > 0 {
-            var (entries, cursor) = ([EntryID](), UInt64(0))
-            repeat { cursor = shard.scan(in: other, from: cursor, into: &entries) } while cursor != 0
-            var keys: [[UInt8]] = []
-            for entry in entries {
-                var name = ByteBuffer()
-                name.append(shard.key(of: entry))
-                keys.append(name.bytes.copied())
-            }
-            for key in keys {
-                let hash = shard.hash(key.span.raw)
-                if let entry = shard.locate(key.span.raw, hash, in: other) { shard.remove(entry, in: other) }
-            }
-            otherDatabaseCount += entries.count
-        }
     }
 
     /// Sends all keys of the shard, and removes them.
@@ -242,6 +234,7 @@ package final class KeyExport {
                     // Removes its expired fields, and the key with the last one.
                     _ = shard.collection(.hash, name.bytes, hash, in: database, at: now, .alter)
                 }
+                if let mapDeadline { try mapDeadlines(of: name.bytes, hash, by: mapDeadline) }
                 try export(name.bytes, hash, to: targets.owners[slot], openKey: openKey)
             }
             if let left = shard.locate(name.bytes, hash, in: database) { shard.remove(left, in: database) }
@@ -252,6 +245,31 @@ package final class KeyExport {
         }
         while shard.freeRemovedCollections() {}
         for target in outgoing.indices { try flush(target) }
+    }
+
+    private func mapDeadlines(of key: RawSpan, _ hash: KeyHash, by map: DeadlineMap) throws {
+        guard let entry = shard.locate(key, hash, in: database) else { return }
+        var fields: [(name: [UInt8], deadline: Int64)] = []
+        if shard.kind(of: entry) == .hash {
+            let view = shard.view(of: entry)
+            if view.deadlineCount > 0 {
+                view.forEachDeadline(in: 0..<view.deadlineCount) { fields.append(($0.copied(), $1.rawValue)) }
+            }
+        }
+        let lacksMemory = BackupError("there is no memory to change a deadline")
+        if let expiry = shard.expiry(of: entry),
+            shard.setExpiry(of: entry, to: UnixMillis(rawValue: try map(expiry.rawValue))) == nil
+        {
+            throw lacksMemory
+        }
+        guard !fields.isEmpty else { return }
+        guard var found = shard.collection(.hash, key, hash, in: database, at: now, .alter) else {
+            throw lacksMemory
+        }
+        for (name, deadline) in fields {
+            let later = UnixMillis(rawValue: try map(deadline))
+            if shard.setDeadline(of: name.span.raw, to: later, in: &found) == .noRoom { throw lacksMemory }
+        }
     }
 
     private func export(_ key: RawSpan, _ hash: KeyHash, to target: Int, openKey: [UInt8]?) throws {

@@ -6,6 +6,7 @@
 //       ShardScanner        SCAN and DUMP, where PSYNC is denied
 //       MemcachedCopier     `lru_crawler metadump` and `mg`
 //     TargetWriter        a copier's connections to the target
+//     ImportModeKeeper    keeps the target from expiring keys by its own clock; `PostponedDeadlines` does that where it has no import mode
 //
 // No write is ever sent twice. A key whose write is refused, unanswered or in any other doubt is read from the source again, and its value
 // is written. If the doubt concerns more than some keys, the shard's slots are emptied on the target and copied again.
@@ -41,10 +42,16 @@ package struct ImportOptions: Sendable {
     package var replaces = false
     /// The one database to copy, leaving out the others. With nil the source may use only database 0.
     package var database: Int?
+    /// The target's database; nil for 0.
+    package var targetDatabase: Int?
+    /// The command that imports in the other direction.
+    package var wayBack: String?
     package var ttlSecondsMax: Int?
     /// 0 for no limit.
     package var bytesPerSecond = 0
     package var timeoutSeconds = 300
+
+    var filledDatabase: Int { targetDatabase ?? 0 }
 
     package init(source: [Endpoint], target: Endpoint) { (self.source, self.target) = (source, target) }
 }

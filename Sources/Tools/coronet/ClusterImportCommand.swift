@@ -91,8 +91,26 @@ struct SourceLogin: ParsableArguments {
         )
         options.verification = fromInsecure ? .no : .yes
         let tls = url.usesTLS || fromTls ? TLSSource(try TLSContext(.client, options)) : nil
-        return Endpoint(url.address, user: fromUser, password: password, tls: tls)
+        var endpoint = Endpoint(url.address, user: fromUser, password: password, tls: tls)
+        endpoint.passwordAdvice = "set CORONET_FROM_AUTH or pass --from-password"
+        return endpoint
     }
+
+    /// The same login as options for a target, without the password.
+    func asTargetOptions(usesTLS: Bool) -> [String] {
+        loginOptions(
+            prefix: "--", user: fromUser, hasPassword: password != nil,
+            files: [("cacert", fromCacert), ("cert", fromCert), ("key", fromKey), ("sni", fromSni)],
+            flags: [("tls", usesTLS || fromTls), ("verify-host", fromVerifyHost), ("insecure", fromInsecure)])
+    }
+}
+
+private func loginOptions(
+    prefix: String, user: String?, hasPassword: Bool, files: [(String, String?)], flags: [(String, Bool)]
+) -> [String] {
+    let values = [("user", user), ("password", hasPassword ? "PASSWORD" : nil)] + files
+    return values.flatMap { name, value in value.map { [prefix + name, $0] } ?? [] }
+        + flags.filter(\.1).map { prefix + $0.0 }
 }
 
 struct ClusterImportCommand: ParsableCommand {
@@ -121,8 +139,15 @@ struct ClusterImportCommand: ParsableCommand {
     @Flag(help: "Delete the target's keys first.")
     var replace = false
 
-    @Option(help: "Copy this database of the source into database 0, and leave out the others.")
+    @Option(help: "Copy this database of the source, and leave out the others.")
     var database: Int?
+
+    @Option(help: ArgumentHelp("Fill this database of the target. (default: 0)", valueName: "database"))
+    var targetDatabase: Int?
+
+    /// The import starts itself with this: see `ImportModeKeeper.guardTarget`.
+    @Flag(help: .private)
+    var guardsTarget = false
 
     @Option(help: ArgumentHelp("From memcached: let no copied key live longer.", valueName: "seconds"))
     var maxTtl: Int?
@@ -150,8 +175,9 @@ struct ClusterImportCommand: ParsableCommand {
         guard from.count == 1 || from.allSatisfy(\.isMemcached) else {
             throw ValidationError("Only memcached takes several --from; of a Redis cluster, name one node.")
         }
-        if first.isMemcached, follow || replace || database != nil {
-            throw ValidationError("--follow, --replace and --database do not apply to memcached.")
+        if first.isMemcached, follow || replace || database != nil || targetDatabase != nil {
+            throw ValidationError(
+                "--follow, --replace, --database and --target-database do not apply to memcached.")
         }
         if !first.isMemcached, maxTtl != nil { throw ValidationError("--max-ttl applies only to memcached.") }
         guard (1...1 << 30).contains(maxTtl ?? 1) else {
@@ -159,6 +185,9 @@ struct ClusterImportCommand: ParsableCommand {
         }
         guard (0..<1024).contains(database ?? 0) else {
             throw ValidationError("--database must be from 0 to 1023.")
+        }
+        guard (0..<1024).contains(targetDatabase ?? 0) else {
+            throw ValidationError("--target-database must be from 0 to 1023.")
         }
         guard (0.001...1e6).contains(rate ?? 1) else {
             throw ValidationError("--rate must be from 0.001 to 1000000.")
@@ -169,6 +198,9 @@ struct ClusterImportCommand: ParsableCommand {
 
     func run() throws {
         Terminal.hideSecrets(alsoAfter: ["--password", "-a", "--from-password"])
+        if guardsTarget { return try ImportModeKeeper.guardTarget(try makeOptions().target) }
+        // Ctrl-C also ends the `tee` that reads the output.
+        signal(SIGPIPE, SIG_IGN)
         // Each shard of the source has a connection to each primary of the target.
         _ = ProcessReport.raiseDescriptorLimit(to: 65536)
         let (showProgress, json) = (Terminal.progressPrinter(redraws: !json), json)
@@ -189,7 +221,10 @@ struct ClusterImportCommand: ParsableCommand {
                 guard json ? !common.dryRun : common.confirm(plan.lines) else { return }
                 advice =
                     "The target may hold a part of the keys. To start over, run the command again\(options.isFromMemcached ? "" : " with --replace")."
-                Terminal.sayOnInterrupt("Interrupted. \(advice)")
+                let guardProcess = plan.needsGuard ? try startGuard() : nil
+                defer { guardProcess?.send(SIGKILL) }
+                let warning = plan.mayPostponeDeadlines ? " Its keys may never expire." : ""
+                Terminal.sayOnInterrupt("Interrupted. \(advice)\(warning)")
                 if follow {
                     for number in [SIGINT, SIGTERM] {
                         signal(number) { _ in Self.isInterrupted.store(true, ordering: .relaxed) }
@@ -197,7 +232,8 @@ struct ClusterImportCommand: ParsableCommand {
                 }
                 try Importer(plan, report: report).run {
                     guard Self.isInterrupted.load(ordering: .relaxed) else { return false }
-                    Terminal.sayOnInterrupt("Interrupted. The target may lack writes of the source.")
+                    Terminal.sayOnInterrupt(
+                        "Interrupted. The target may lack writes of the source.\(warning)")
                     return true
                 }
                 advice = ""
@@ -209,6 +245,35 @@ struct ClusterImportCommand: ParsableCommand {
         } catch {
             fail(advice.isEmpty ? "\(error)" : "\(error)\n\(advice)")
         }
+    }
+
+    /// It inherits SIGTERM as ignored, so that it outlives this process.
+    private func startGuard() throws -> ChildProcess {
+        signal(SIGTERM, SIG_IGN)
+        return try ChildProcess(
+            ["/proc/self/exe"] + CommandLine.arguments.dropFirst() + ["--guards-target"], log: "/dev/null")
+    }
+
+    /// This command with the sides exchanged.
+    private func wayBack(to old: SourceURL) -> String {
+        let (login, tls) = (common.login, common.login.tls)
+        var words = [
+            "coronet", "cluster", "import", "\(old.address)", "--from", "redis://\(target)", "--follow",
+            "--replace",
+        ]
+        if database != nil || targetDatabase != nil {
+            words += ["--database", "\(targetDatabase ?? 0)", "--target-database", "\(database ?? 0)"]
+        }
+        words += source.asTargetOptions(usesTLS: old.usesTLS)
+        words += loginOptions(
+            prefix: "--from-", user: login.user, hasPassword: login.effectivePassword != nil,
+            files: [("cacert", tls.cacert), ("cert", tls.cert), ("key", tls.key), ("sni", tls.sni)],
+            flags: [("tls", tls.tls), ("verify-host", tls.verifyHost), ("insecure", tls.insecure)])
+        return words.map { word in
+            word.allSatisfy { $0.isLetter || $0.isNumber || "-_./:".contains($0) }
+                ? word
+                : "'\(word.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''"))'"
+        }.joined(separator: " ")
     }
 
     private func fail(_ text: String) -> Never {
@@ -223,7 +288,8 @@ struct ClusterImportCommand: ParsableCommand {
             target: Endpoint(
                 target, user: login.user, password: login.effectivePassword, tls: login.tls.source))
         (options.isFromMemcached, options.follows, options.replaces) = (from[0].isMemcached, follow, replace)
-        (options.database, options.ttlSecondsMax) = (database, maxTtl)
+        (options.database, options.targetDatabase, options.ttlSecondsMax) = (database, targetDatabase, maxTtl)
+        if !from[0].isMemcached { options.wayBack = wayBack(to: from[0]) }
         (options.bytesPerSecond, options.timeoutSeconds) = (Int((rate ?? 0) * 1_048_576), common.timeout)
         return options
     }

@@ -74,6 +74,11 @@ final class BusSimulation {
     var probe: (node: Int, clock: () -> UInt64)?
     var probeNanos: (total: UInt64, longest: UInt64) = (0, 0)
 
+    /// Sets `machine.replication` before each event, in place of a stream that never lags.
+    var replicate: ((BusNode) -> Void)?
+    /// Whether the network between two addresses loses everything.
+    var isCut: (String, String) -> Bool = { _, _ in false }
+
     private var byIP: [String: BusNode] = [:]
     /// The events of the next milliseconds, as a ring.
     private var calendar = [[(node: Int, event: Event)]](repeating: [], count: 128)
@@ -85,14 +90,15 @@ final class BusSimulation {
     func node(at ip: String) -> BusNode? { byIP[ip] }
 
     /// Starts a process. It takes the place of an earlier one at its address.
+    /// - Parameter isLoading: the caller ends that, by `ClusterMachine.start`.
     @discardableResult
-    func start(_ file: NodesFile, options: ClusterOptions) -> BusNode {
+    func start(_ file: NodesFile, options: ClusterOptions, isLoading: Bool = false) -> BusNode {
         let machine = ClusterMachine(file, options: options, random: SimulatedRandom(seed: random.next()))
         let node = BusNode(index: nodes.count, machine: machine)
         nodes.append(node)
         byIP.updateValue(node, forKey: options.address.ip)?.state = .killed
         machine.now = now
-        machine.start(occupied: machine.myself.slots, isDurable: true)
+        if !isLoading { machine.start(occupied: machine.myself.slots, isDurable: true) }
         schedule(.tick, on: node.index, after: 1 + random.below(100))
         return node
     }
@@ -163,7 +169,7 @@ final class BusSimulation {
         let began = probe?.node == node.index ? probe?.clock() : nil
         switch event {
         case .tick:
-            machine.tick()
+            if machine.hasStarted { machine.tick() }
             schedule(.tick, on: node.index, after: Int(ClusterMachine.tickMillis))
         case .frame(let link, let frame):
             guard let message = try BusMessage.parse(frame.span.raw)?.message else {
@@ -192,6 +198,7 @@ final class BusSimulation {
     }
 
     private func updateReplication(of node: BusNode) {
+        if let replicate { return replicate(node) }
         guard let source = node.source, now >= source.syncedAt else { return }
         let primary = nodes[source.node]
         let isUp = primary.state == .running
@@ -225,7 +232,7 @@ final class BusSimulation {
     }
 
     private func connect(_ link: LinkID, of node: BusNode, to host: String) {
-        guard let peer = byIP[host], peer.state != .silent else { return }
+        guard let peer = byIP[host], peer.state != .silent, !isCut(node.me.address.ip, host) else { return }
         guard peer.state == .running else { return schedule(.closed(link), on: node.index, after: 2) }
         call(peer, from: node) { [unowned self] peer in
             let accepted = peer.machine.accepted(peerIP: node.me.address.ip, localIP: host)
@@ -265,7 +272,7 @@ final class BusSimulation {
             bytes += frame.count
             let peer = nodes[Int(end.node)]
             if peer.state == .killed { schedule(.closed(link), on: node.index, after: 2) }
-            guard peer.state == .running else { continue }
+            guard peer.state == .running, !isCut(node.me.address.ip, peer.me.address.ip) else { continue }
             let arrival = Event.frame(LinkID(rawValue: Int(end.link)), frame)
             schedule(arrival, on: peer.index, after: latency(node.index, peer.index))
         }

@@ -18,8 +18,8 @@ from support.resp import Connection
 
 KEYS = 512
 PIPELINE = 16
-# What a core does by the clock, not for a request, in a second, with room: the longer a run takes, the more of it falls in.
-SYSTEM_CALLS_A_SECOND = 120
+# What a core does by the clock, not for a request: 100 looks at its CPU time, 100 samples of latency, and 10 reads of three calls each.
+SYSTEM_CALLS_A_SECOND = 100 + 100 + 10 * 3
 
 pytestmark = pytest.mark.skipif(
     "debug" in settings.CORONET or settings.is_redis(settings.CORONET),

@@ -12,8 +12,6 @@ from support.waiting import wait_for
 from test_later_server_commands import pairs, peer
 
 PEERS = pytest.mark.parametrize("binary", [settings.REDIS8, settings.VALKEY], ids=["redis8", "valkey"])
-# Somebody would rely on these, so the start fails with the reason.
-REFUSED = {("import-mode", "yes")}
 
 
 def check(folder, text):
@@ -40,9 +38,7 @@ def test_every_directive_with_every_choice(folder, binary):
                 choices |= {(name, word) for word in listed[1].split(", ")} if listed else set()
     assert len(choices) > 100
     # The last line of a directive counts, so all are read without being in force together.
-    assert check(folder, "".join(f"{name} {word}\n" for name, word in sorted(choices - REFUSED)) + defaults) == ""
-    for name, word in choices & REFUSED:
-        assert "only the default" in check(folder, f"{name} {word}\n")
+    assert check(folder, "".join(f"{name} {word}\n" for name, word in sorted(choices)) + defaults) == ""
 
 
 @PEERS

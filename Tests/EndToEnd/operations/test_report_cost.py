@@ -22,8 +22,9 @@ def node8(shared):
 
 @pytest.fixture(scope="module")
 def two_core_member():
+    """Wide stripes keep the slot map small. The bus takes turns too while the client reads."""
     with Cluster() as cluster:
-        cluster.start(1, {"core-ports": "yes"}, cores=2)
+        cluster.start(1, {"core-ports": "yes", "cluster-stripe-width": 1024}, cores=2)
         yield cluster.form(primaries=1).nodes[0]
 
 

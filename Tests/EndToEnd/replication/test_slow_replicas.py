@@ -138,8 +138,8 @@ def health_in_shards(observer, node):
     return None
 
 
-def test_a_cluster_neither_uses_nor_promotes_a_replica_that_is_catching_up(cluster, folder):
-    primary, replica = shard_of_three(cluster, SAVES)
+def test_a_cluster_neither_uses_nor_hands_over_to_a_replica_that_is_catching_up(cluster, folder):
+    primary, replica = shard_of_three(cluster, {**SAVES, "cluster-saved-writes-timeout": -1})
     key = next(primary.keys())
     with catching_up(primary, replica, lambda: replica.run("CLUSTER", "REPLICATE", primary.id), key):
         eventually(lambda: all(health_in_shards(node, replica) == "loading" for node in cluster.nodes), "it is not loading")
@@ -149,7 +149,6 @@ def test_a_cluster_neither_uses_nor_promotes_a_replica_that_is_catching_up(clust
         primary.stop()
         with cluster.detecting_failures():
             eventually(lambda: has_failed(primary, replica), "the primary has not failed")
-            assert replica.myself().primary == primary.id
     primary.start()
     cluster.settle()
     # Either may be the primary now: a replica applies what its closed link has brought.
@@ -175,6 +174,8 @@ def test_a_replica_that_is_catching_up_beats_a_primary_that_restarts_empty(clust
     pytest.param(SAVES, "redis", marks=pytest.mark.long),
 ])
 def test_saved_writes_that_no_replica_has_win_unless_the_operator_chooses_otherwise(cluster, directives, choice):
+    if choice != "redis":
+        directives = {**directives, "cluster-saved-writes-timeout": -1}
     primary = cluster.start(3, directives)[0]
     replica = cluster.add(directives, binary=settings.REDIS if choice == "redis" else None)
     cluster.form(primaries=3)

@@ -58,9 +58,11 @@ struct CopyJudge {
 
     private func matches(_ version: Reference.Version, _ place: Place) -> Bool {
         let state = states[place] ?? .absent
+        let storedAt = version.request?.operations.lazy.compactMap(\.time).first?.now.rawValue ?? 0
+        // A command that fails need not look at all of its keys, and so leaves those that have expired.
+        if version.state == .absent, (0..<storedAt).contains(state.deadline) { return true }
         guard state == .absent, version.state.deadline >= 0 else { return state == version.state }
         // A key that is stored with a deadline in the past is recorded as removed.
-        let storedAt = version.request?.operations.lazy.compactMap(\.time).first?.now.rawValue ?? 0
         return version.state.deadline <= (mayLackExpired.contains(place) ? wallMillisMax : storedAt)
     }
 
@@ -146,7 +148,7 @@ struct CopyJudge {
     }
 
     /// The whole commands at the start of an increment, and where each ends.
-    private static func commands(in file: [UInt8]) -> [(words: [[UInt8]], end: Int)] {
+    fileprivate static func commands(in file: [UInt8]) -> [(words: [[UInt8]], end: Int)] {
         var (commands, start) = ([(words: [[UInt8]], end: Int)](), 0)
         while start < file.count {
             if file[start] == UInt8(ascii: "#"), let end = file[start...].firstIndex(of: 10) {
@@ -177,14 +179,18 @@ struct DataFiles {
         (try? disk.read("\(workingFolder())/dump.rdb", from: 0, count: .max)).map { DataFiles(snapshot: $0) }
     }
 
-    /// How much of the first increment has been written, if that is known to be so many bytes at least. Zeros follow.
+    /// Where the whole commands end that have been written to the first increment, if one is known to end at `known`. Zeros follow.
     static func writtenBytes(on disk: SimulatedDisk, atLeast known: Int) -> Int {
-        var end = known
-        while let piece = try? disk.read(
-            "\(workingFolder())/appendonlydir/appendonly.aof.1.incr.aof", from: end, count: 1024),
-            let last = piece.lastIndex(where: { $0 != 0 })
-        {
-            end += last + 1
+        let path = "\(workingFolder())/appendonlydir/appendonly.aof.1.incr.aof"
+        var (end, count) = (known, 1024)
+        while let piece = try? disk.read(path, from: end, count: count), piece.first ?? 0 != 0 {
+            if let last = CopyJudge.commands(in: piece).last {
+                end += last.end
+            } else if piece.count == count, count < 1 << 20 {
+                count *= 4
+            } else {
+                break
+            }
         }
         return end
     }

@@ -71,6 +71,8 @@ extension EffectLog {
     /// next, so this comes first.
     public mutating func noteRemovals(of shard: inout Shard, at now: UnixMillis) {
         guard shard.hasRemovals else { return }
+        let before = commandCount
+        defer { removalCount += commandCount - before }
         shard.takeRemovals { database, key in
             remove(key, in: database, at: now)
         } fields: { database, key, field in

@@ -29,6 +29,8 @@ public struct EffectLog: ~Copyable {
     private var firstDatabase = 0
     /// Commands in the batch, SELECT aside.
     package private(set) var commandCount = 0
+    /// Those of them that remove what has expired or been evicted.
+    var removalCount = 0
     /// The open transaction: `commandCount` before it, and the offset of its first command.
     private var transaction: (commandsBefore: Int, start: Int?)?
 
@@ -91,8 +93,11 @@ public struct EffectLog: ~Copyable {
     package mutating func removeAll() {
         writer.buffer.removeAll(keepingCapacity: writer.buffer.capacity <= 1 << 20)
         selected = -1
-        commandCount = 0
+        (commandCount, removalCount) = (0, 0)
     }
+
+    /// Whether the batch has more than what the shard has removed by itself.
+    package var hasWrites: Bool { commandCount > removalCount }
 
     package var isInTransaction: Bool { transaction != nil }
 
@@ -112,6 +117,7 @@ public struct EffectLog: ~Copyable {
     package mutating func append(block: borrowing EffectLog, at now: UnixMillis) {
         beginTransaction()
         append(block.writer.buffer.bytes, count: block.commandCount, databases: block.databases, at: now)
+        removalCount += block.removalCount
         endTransaction()
     }
 

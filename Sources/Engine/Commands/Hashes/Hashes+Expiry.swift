@@ -13,7 +13,7 @@ extension Hashes {
     ) throws(CommandError) {
         var hash = try shard.growCollection(.hash, call)
         let (deadline, conditions, fields) = try expiryArguments(call)
-        let isOver = call.isOver(deadline)
+        let isOver = call.isOver(deadline, on: shard)
         // The fields are listed only if somebody reads the list.
         let listsFields = journal.isOn || shard.notifiesFields
         var (changed, hasChanged) = ([Int](), false)
@@ -178,6 +178,7 @@ extension EffectLog {
     package mutating func remove(
         _ key: [UInt8], field: [UInt8]?, in database: DatabaseIndex, at now: UnixMillis
     ) {
+        removalCount += 1
         guard let field else { return remove(key.span.raw, in: database, at: now) }
         remove(field: field.span.raw, of: key.span.raw, in: database, at: now)
     }

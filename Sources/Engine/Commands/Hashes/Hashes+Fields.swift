@@ -18,7 +18,7 @@ extension Hashes {
             }
         }
         reply.integer(1)
-        if let deadline = options.deadline, call.isOver(deadline) {
+        if let deadline = options.deadline, call.isOver(deadline, on: shard) {
             let removed = fields.filter { shard.remove(call.arguments[$0], from: &hash) }
             guard !removed.isEmpty else { return }
             shard.notify("hset", fields: fields, call)
@@ -49,7 +49,7 @@ extension Hashes {
         var hash = try shard.writeCollection(.hash, call)
         let options = try FieldOptions(call)
         if let index = options.unknownIndex { return reply.error(unknownArgument(call, at: index)) }
-        if let deadline = options.deadline, call.isOver(deadline) {
+        if let deadline = options.deadline, call.isOver(deadline, on: shard) {
             return take(options.fields, from: &hash, call, on: &shard, reply: &reply, journal: &journal)
         }
         var changed: [Int] = []

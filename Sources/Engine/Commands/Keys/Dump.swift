@@ -54,7 +54,7 @@ extension Keys {
         }
         // As Redis: what overflows lies in the past.
         let due = UnixMillis(rawValue: ttl == 0 || options.isAbsolute ? ttl : ttl &+ call.start(ofTTL: ttl))
-        if ttl != 0, call.isOver(due) {
+        if ttl != 0, call.isOver(due, on: shard) {
             if let id = shard.write(call) { shard.remove(id, in: call.database) }
             return reply.ok()
         }

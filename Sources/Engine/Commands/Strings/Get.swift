@@ -29,7 +29,7 @@ extension Strings {
         let deadline = try options.deadline(call)
         reply.bulk(shard.value(of: id))
         if let deadline {
-            if call.isOver(deadline) { return shard.remove(id, in: call.database) }
+            if call.isOver(deadline, on: shard) { return shard.remove(id, in: call.database) }
             guard shard.setExpiry(of: id, to: deadline) != nil else { throw .outOfMemory }
         } else if options.expiry == .persist {
             guard shard.setExpiry(of: id, to: nil) != nil else { throw .outOfMemory }

@@ -56,7 +56,7 @@ extension Strings {
         var (tag, hadExpiry) = (ItemTag(), false)
         if let id { (tag, hadExpiry) = (shard.tag(of: id), shard.expiry(of: id) != nil) }
         let deadline = options.keepsExistingExpiry && hadExpiry ? nil : options.deadline
-        if let deadline, call.isOver(deadline) {
+        if let deadline, call.isOver(deadline, on: shard) {
             guard let id else { return }
             shard.remove(id, in: call.database)
             return shard.notify("del", .generic, call)

@@ -18,6 +18,7 @@ package struct RDBLoader: ~Copyable, Sendable {
 
     private var reader: RDBReader
     private let databaseCount: Int
+    private let only: DatabaseIndex?
     private var database = DatabaseIndex(rawValue: 0)
     private var sum = CRC64()
     /// Up to where the file is in `sum`.
@@ -36,15 +37,20 @@ package struct RDBLoader: ~Copyable, Sendable {
     private var value = ByteBuffer()
     /// The code of the function libraries.
     package private(set) var libraries: [[UInt8]] = []
+    /// Keys of other databases than `only`.
+    package private(set) var keysSkipped = 0
     /// AUX records of modules.
     package private(set) var moduleRecordsSkipped = 0
     /// The file's AUX fields, as far as they are known.
     package private(set) var facts: [String: String] = [:]
 
     /// A loader at the beginning of a file.
-    /// - Parameter databaseCount: keys of other databases are refused.
-    package init(fileSize: Int, coreCount: Int, databaseCount: Int) {
-        reader = RDBReader(fileSize: fileSize)
+    /// - Parameters:
+    ///   - databaseCount: keys of other databases are refused.
+    ///   - only: `step` passes over the keys of all other databases, whatever their types.
+    package init(fileSize: Int, coreCount: Int, databaseCount: Int, only: DatabaseIndex? = nil) {
+        reader = RDBReader(fileSize: fileSize, passesForeign: only != nil)
+        self.only = only
         places = Array(repeating: [], count: coreCount)
         self.databaseCount = databaseCount
     }
@@ -88,12 +94,21 @@ package struct RDBLoader: ~Copyable, Sendable {
                 throw error
             }
             effort += reader.splitter.effort
+            let isSkipped = only != nil && only != database
             if case .piece(let piece) = unit {
+                if isSkipped {
+                    if piece.isLast { keysSkipped += 1 }
+                    continue
+                }
                 try store.add(
                     piece, of: reader.window, version: reader.version, to: database, &shard, at: now)
                 continue
             }
             if case .item(.entry(let entry)) = unit {
+                if isSkipped {
+                    keysSkipped += 1
+                    continue
+                }
                 try store.add(
                     entry, of: reader.window, offset: reader.itemOffset, version: reader.version,
                     to: database, &shard, at: now)
@@ -101,7 +116,9 @@ package struct RDBLoader: ~Copyable, Sendable {
             }
             try store.flush(reader.window, into: &shard, at: now)
             guard case .item(let item) = unit else { return .needsBytes }
-            if case .resize(let keys, _) = item { store.presize(database, of: &shard, fileKeys: keys) }
+            if case .resize(let keys, _) = item, !isSkipped {
+                store.presize(database, of: &shard, fileKeys: keys)
+            }
             if let end = try note(item) { return end }
         }
         return .busy

@@ -53,7 +53,6 @@ extension Shard {
                 let first = entry.trees.byScore.first(shard.arena.addresses)
             {
                 let field = first.key.copied()
-                shard.expiredThrough = max(shard.expiredThrough, UnixMillis(rawValue: Int64(first.prefix)))
                 if shard.removals.isKept { shard.removals.note(field: field, of: key, in: database) }
                 if shard.notifiesFields { fields.append(field) }
                 // Unsafe: the field is used within the closure.

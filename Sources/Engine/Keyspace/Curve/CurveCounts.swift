@@ -32,10 +32,23 @@ package struct CurveSample: Sendable {
     package var seconds: Double
     /// One key in so many is followed.
     package var keysPerSample: Int
+    /// It is too early to say what more memory would gain.
+    package var isWarmingUp = false
 
     package init(groups: [CurveTraffic], seconds: Double, keysPerSample: Int) {
         (self.groups, self.seconds, self.keysPerSample) = (groups, seconds, keysPerSample)
     }
+}
+
+/// The larger caches begin with the keys of the real one, and gain only what that evicts. Until they have filled, they miss too often.
+struct CurveWarmUp {
+    /// At the present size since the curve began, scaled up from the sample.
+    var (reads, evictions) = (0, 0)
+    /// The largest cache has had the chance to fill.
+    var isOver = false
+
+    /// More memory saves at most one miss for each eviction. So below one in fifty reads, the curve is off by less than two points.
+    var matters: Bool { !isOver && evictions * 50 > reads }
 }
 
 /// The reads that the curve rests on. They fade: again and again all counts are halved, and so is the time that they stand for.

@@ -63,19 +63,31 @@ extension Shard {
         if eviction.clock == .history { ledger.timeline.note(ticks: eviction.history.ticks, at: now) }
         guard hasCurve else { return }
         ledger.curves[0].counts.fade(after: halfLife, ledger.accounts, at: now)
+        endWarmUpIfDue(at: now)
         // The rate only falls. Where most keys have gone since, and hardly any are left to follow, the sample is made anew.
         if ledger.curves[0].keyCount < 128, keyCount < ledger.curves[0].shardKeysAtShift / 8 {
             startCurve(at: now)
         }
     }
 
+    /// The largest size is four times the present one.
+    private mutating func endWarmUpIfDue(at now: UnixMillis) {
+        let warmUp = ledger.curves[0].warmUp
+        let keys = ledger.curves[0].caches[CurveSizes.present].count << ledger.curves[0].shift
+        guard !warmUp.isOver, warmUp.evictions > 3 * keys else { return }
+        ledger.curves[0].warmUp.isOver = true
+        if warmUp.matters { ledger.curves[0].counts.restart(ledger.accounts, at: now) }
+    }
+
     /// Nil without a curve, and while it is seeded.
     package func curveSample(at now: UnixMillis) -> CurveSample? {
         guard hasCurve, !isSeedingCurve else { return nil }
         let counts = ledger.curves[0].counts
-        return CurveSample(
+        var sample = CurveSample(
             groups: ledger.rules.indices.map { counts.traffic(of: $0, events(ofGroup: $0)) },
             seconds: counts.seconds(at: now), keysPerSample: 1 << ledger.curves[0].shift)
+        sample.isWarmingUp = ledger.curves[0].warmUp.matters
+        return sample
     }
 
     // MARK: Requests

@@ -19,6 +19,7 @@ extension SimulatedCaches {
                     let key = isGroupOver
                         ? victim(in: size, ofGroup: group, at: now) : victim(in: size, at: now)
                 else { break }
+                if size == CurveSizes.present, !isGroupOver { warmUp.evictions += 1 << shift }
                 evict(key, from: size)
             }
         }

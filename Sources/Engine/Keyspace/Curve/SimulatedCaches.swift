@@ -22,6 +22,7 @@ struct SimulatedCaches: ~Copyable {
     private var hasGrown = false
     /// Sampled reads so far.
     private var reads = 0
+    var warmUp = CurveWarmUp()
     /// The shard's keys when `shift` was chosen.
     var shardKeysAtShift = 0
     let caches: Cells<SimulatedCache>
@@ -55,6 +56,7 @@ struct SimulatedCaches: ~Copyable {
         _ id: UInt64, heap: Int, group: Int, real: (bytes: Int, deadline: Int64)?, at now: UnixMillis
     ) {
         reads &+= 1
+        warmUp.reads += 1 << shift
         var (key, hits) = (find(id), UInt8(0))
         if let key {
             var left = keys[key].holders

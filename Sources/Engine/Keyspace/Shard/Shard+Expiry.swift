@@ -164,7 +164,6 @@ extension Shard {
                     showWitness(removalOf: id, in: database, deadline: entry.expiry)
                 }
             #endif
-            if entry.header.isExpiring { expiredThrough = max(expiredThrough, entry.expiry) }
         }
         discard(id, database, as: isReclaimed ? .deleted : .expired)
     }

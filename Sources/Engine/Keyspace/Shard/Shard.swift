@@ -50,9 +50,6 @@ import Memory
     var entryBytesAside = 0
     /// The latest time a call brought.
     var latest: UnixMillis
-    /// The latest deadline of a key or field that has been removed because of it. The shard cannot show what it held at that time
-    /// or before.
-    package internal(set) var expiredThrough = UnixMillis(rawValue: 0)
     /// While it is not nil, GET, MGET and MCREAD lend large values and add them here.
     package var loans: [PlacedLoan]?
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then
@@ -64,6 +61,8 @@ import Memory
     var newFlags: UInt8 = 0
     /// What has expired stays where it lies, though nobody finds it: while clients are paused nothing changes.
     public var keepsExpired = false
+    /// A deadline that has passed is stored like any other, and deletes nothing.
+    package var keepsPastDeadlines = false
     /// The data is a copy: CAS versions are not replicated, so none is given out.
     package var isReplica = false {
         didSet { if !isReplica { servesLocalClient = false } }

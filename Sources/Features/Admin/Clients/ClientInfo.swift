@@ -48,6 +48,7 @@ package struct ClientInfo {
         case readOnly = "r"
         case noEvict = "e"
         case noTouch = "T"
+        case importSource = "I"
     }
 
     let traits: ClientTraits

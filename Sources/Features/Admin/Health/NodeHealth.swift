@@ -32,7 +32,8 @@ struct NodeHealth {
     }
 
     private func finding(_ condition: HealthCondition) -> HealthFinding? {
-        test(condition).map { HealthFinding(condition, isFailing: $0.isFailing, $0.cause) }
+        report.cores.first?.cluster?.finding(condition)
+            ?? test(condition).map { HealthFinding(condition, isFailing: $0.isFailing, $0.cause) }
     }
 
     private typealias Outcome = (isFailing: Bool, cause: String)?
@@ -40,15 +41,11 @@ struct NodeHealth {
     private func test(_ condition: HealthCondition) -> Outcome {
         switch condition {
         case .loading: report.cores.contains(where: \.isLoading) ? (true, "it is loading its data") : nil
-        case .clusterDown:
-            report.cores.first?.cluster?.isUp == false ? (true, "it sees the cluster as down") : nil
+        case .clusterDown, .slotsUnserved, .failoverWithheld: nil
         case .primaryLinkDown: linkFailure
-        case .failoverWithheld:
-            report.cores.first?.cluster?.awaitsPrimary == true
-                ? (
-                    true,
-                    "its primary has stopped with saved writes that this replica lacks, so it does not take over"
-                ) : nil
+        case .importMode:
+            report.cores.contains(where: \.isImporting)
+                ? (false, "it is in import mode, so it neither expires nor evicts keys") : nil
         case .saveFailed: saveFailure
         case .aofFailed: aofFailure
         case .diskStalled: diskStall
@@ -215,7 +212,9 @@ struct NodeHealth {
     }
 
     private var lag: Outcome {
-        let lags = replicas.filter { $0["state"] == "online" || $0["state"] == "catch_up" }.map {
+        // One without a port, such as an import, can take over from nobody.
+        let candidates = replicas.filter { Int($0["port"] ?? "") ?? 0 > 0 }
+        let lags = candidates.filter { $0["state"] == "online" || $0["state"] == "catch_up" }.map {
             (replica: $0, millis: Int($0["lag_ms"] ?? "") ?? 0)
         }
         guard let (replica, millis) = lags.max(by: { $0.millis < $1.millis }), millis > Self.lagMillisMax

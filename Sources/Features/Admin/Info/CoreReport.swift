@@ -28,6 +28,7 @@ package struct CoreReport: Sendable {
     package var connectionBytes = 0
     /// Writes wait for a snapshot or the AOF.
     package var isCongested = false
+    package var isImporting = false
     package var monitors = 0
     package var subscribers = 0
     /// Clients that watch keys, and those keys; one that several clients watch counts for each.

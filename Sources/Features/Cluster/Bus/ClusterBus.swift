@@ -97,8 +97,9 @@ final class ClusterBus {
         machine.replication.isLinkUp = inputs.isPrimaryLinkUp
         machine.replication.hasSynced = hasSynced
         machine.replication.millisSinceContact = inputs.millisSinceContact
+        machine.replication.millisSinceStream = inputs.millisSinceStream
         if !inputs.holdsLoadedData { machine.forgetLoadedCopy(for: inputs.laggingCopy) }
-        machine.stopsWithData = inputs.stopsWithData
+        machine.savedOffset = inputs.savedOffset
         machine.hasDiskTrouble =
             inputs.cannotLog || nextSaveAttempt != nil || context.fileThread.point.stalledSeconds != nil
         if inputs.hasKeys { machine.servesWithoutData = false }

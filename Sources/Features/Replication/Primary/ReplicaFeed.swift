@@ -71,7 +71,9 @@ extension ReplicationState {
         isInUse = true
         feeds.append(ReplicaFeed(request, now: now))
         shared.changeRoster {
-            $0.add(request.clientID, address: request.address, streamOffset: offset, now: now)
+            $0.add(
+                request.clientID, address: request.address, role: request.options.role, streamOffset: offset,
+                now: now)
         }
         announceFeeds()
     }

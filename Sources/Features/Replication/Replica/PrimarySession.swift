@@ -206,6 +206,9 @@ extension ReplicationState {
     func noteContact(_ session: PrimarySession) {
         session.heardAt = clock
         if isLinkUp { coordinator.lastContact = clock }
+        if case .streaming = session.stage, session.address == coordinator.target {
+            coordinator.streamedAt = clock
+        }
     }
 
     private mutating func advanceHandshake(_ session: PrimarySession, _ links: inout Links) {
@@ -251,6 +254,7 @@ extension ReplicationState {
         (session.applier, session.stage, session.heardAt, session.ackedAt) = (
             socket, .streaming, clock, 0
         )
+        noteContact(session)
         // Redis and earlier versions do not say.
         let waits = session.handshake.announcesCatchUp
         (session.isCatchingUp, session.scanner.expectsNotice) = (waits, waits)

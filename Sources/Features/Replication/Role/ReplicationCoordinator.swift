@@ -41,6 +41,8 @@ final class ReplicationCoordinator {
     /// When the primary was last heard on a working link, and when that link went down.
     var lastContact: Int64?
     var downSince: Int64?
+    /// When the stream of `target` last flowed, also while this replica was catching up.
+    var streamedAt: Int64?
 
     /// Replicas that wait for a snapshot to begin. Bounded by `maxclients`.
     var syncRequests: [SyncRequest] = []

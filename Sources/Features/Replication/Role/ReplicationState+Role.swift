@@ -13,6 +13,8 @@ package struct ReplicationProgress {
     package let isLinkUp: Bool
     /// Nil while the node holds no complete copy that has been in sync.
     package let millisSinceContact: Int64?
+    /// Since this primary's stream last flowed, in sync or not. Nil if it never has.
+    package let millisSinceStream: Int64?
     /// Set while it holds a complete copy that has yet to catch up.
     package let laggingCopy: HistoryPosition?
 }
@@ -24,6 +26,7 @@ extension ReplicationState {
             offset: coordinator.hasHistory ? journal.offset : 0,
             isLinkUp: isLinkUp && coordinator.session?.link.isClosed == false,
             millisSinceContact: coordinator.lastContact.map { instant.millis - $0 },
+            millisSinceStream: coordinator.streamedAt.map { instant.millis - $0 },
             laggingCopy: coordinator.holdsLaggingCopy ? currentPosition : nil)
     }
 
@@ -44,7 +47,7 @@ extension ReplicationState {
         (coordinator.formerTarget, coordinator.acceptsAnyPrimary) = (coordinator.target, true)
         setLinkUp(false)
         (coordinator.target, coordinator.retryAt, coordinator.holdsLaggingCopy) = (address, 0, false)
-        (coordinator.failures, coordinator.lastError) = (0, "")
+        (coordinator.failures, coordinator.lastError, coordinator.streamedAt) = (0, "", nil)
         if let session = coordinator.session { links.close(session.link, reason: "no longer its replica") }
         // A cluster keeps its roles in nodes.conf.
         if !isCluster { request(.recordPrimary(address.map { "\($0.host) \($0.port)" } ?? "")) }
@@ -192,7 +195,7 @@ extension ReplicationState {
     }
 
     /// On any core. A replica's keys expire when its primary deletes them.
-    package var keepsExpiredKeys: Bool { isReplica || holdsExpiry }
+    package var keepsExpiredKeys: Bool { isReplica || holdsExpiry || importMode.isOn }
 
     func goodReplicaCount(at now: Int64) -> Int {
         shared.roster.count(heardWithinSeconds: settings.lagSecondsMax, now: now)

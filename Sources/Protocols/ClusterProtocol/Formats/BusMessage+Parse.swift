@@ -110,13 +110,15 @@ private struct FrameReader {
         message.address.ip = try ip(bytes)
         let extensionCount = Int(try short(bytes))
         try take(24)
-        let stopsWithData = try number(bytes, 1) & 1 != 0
+        let failoverFlags = try number(bytes, 1)
         message.isCoronet = try number(bytes, 4) == BusMessage.coronetMark
         let coronetFlags = try number(bytes, 1)
         message.hasLostData = coronetFlags & 1 != 0 && message.isCoronet
         message.discardsStrayKeys = coronetFlags & 2 != 0 && message.isCoronet
         if message.isCoronet { message.restartFlags = RestartFlags(rawValue: UInt8(coronetFlags & 0x7C)) }
-        message.stopsWithData = stopsWithData && message.isCoronet
+        message.stopsWithData = failoverFlags & 1 != 0 && message.isCoronet
+        message.asksIfLoading = failoverFlags & 2 != 0 && message.isCoronet
+        message.cannotStand = failoverFlags & 4 != 0 && message.isCoronet
         message.canTakeOver = coronetFlags & 128 != 0 && message.isCoronet
         message.otherPort = try short(bytes)
         message.address.busPort = try short(bytes)
@@ -191,6 +193,10 @@ private struct FrameReader {
                 throw FrameError(reason: "invalid open slots")
             }
             heartbeat.openSlots.append(open)
+        } else if type == BusMessage.missedWritesExtension {
+            let (offset, isWithheld) = try (data.number(bytes, 8), data.number(bytes, 8) != 0)
+            heartbeat.missedWrites = try .init(
+                primary: data.id(bytes), offset: Int64(clamping: offset), isVoteWithheld: isWithheld)
         } else if type == BusMessage.shardIDExtension {
             heartbeat.shardID = try? data.id(bytes)
         } else if type == BusMessage.metricsPortExtension {

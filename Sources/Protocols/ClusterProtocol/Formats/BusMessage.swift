@@ -33,6 +33,13 @@ package struct BusMessage: Equatable, Sendable {
         var flags: MemberFlags
     }
 
+    /// A voter's answer to a candidate that lacks writes which its primary has saved.
+    struct MissedWrites: Equatable {
+        var primary: NodeID
+        var offset: Int64
+        var isVoteWithheld: Bool
+    }
+
     /// The body of PING, PONG and MEET.
     struct Heartbeat: Equatable {
         var gossip: [Gossip] = []
@@ -42,6 +49,7 @@ package struct BusMessage: Equatable, Sendable {
         var openSlots: [OpenSlot] = []
         /// Nil if it is the sender's own ID.
         var shardID: NodeID?
+        var missedWrites: MissedWrites?
     }
 
     enum Body: Equatable {
@@ -65,6 +73,7 @@ package struct BusMessage: Equatable, Sendable {
     static let metricsPortExtension: UInt64 = 0x434D
     static let otherCorePortsExtension: UInt64 = 0x4354
     static let copyExtension: UInt64 = 0x4344
+    static let missedWritesExtension: UInt64 = 0x4357
     /// One for each slot.
     static let openSlotExtension: UInt64 = 0x434F
 
@@ -90,8 +99,12 @@ package struct BusMessage: Equatable, Sendable {
     var restartFlags: RestartFlags = []
     /// A replica that starts a manual failover when its primary sends it MFSTART.
     var canTakeOver = false
-    /// A primary that stops, and whose files have the stream up to `offset`.
+    /// A primary that stops, and whose files have all writes of its clients. `offset` is where the last one ends.
     var stopsWithData = false
+    /// The recipient has stopped in that way. It answers this PING even while it loads.
+    var asksIfLoading = false
+    /// See `Member.cannotStand`.
+    var cannotStand = false
     var body = Body.empty
 
     package func encoded() -> [UInt8] {
@@ -113,7 +126,7 @@ package struct BusMessage: Equatable, Sendable {
         frame.padded(address.ip, MemberAddress.ipFieldBytes)
         frame.number(UInt64(counts.extensions), 2)
         frame.padded("", 24)
-        frame.number(stopsWithData ? 1 : 0, 1)
+        frame.number((stopsWithData ? 1 : 0) | (asksIfLoading ? 2 : 0) | (cannotStand ? 4 : 0), 1)
         frame.number(isCoronet ? Self.coronetMark : 0, 4)
         let marks: UInt64 = (hasLostData ? 1 : 0) | (discardsStrayKeys ? 2 : 0)
         frame.number(marks | UInt64(restartFlags.rawValue) | (canTakeOver ? 128 : 0), 1)
@@ -228,6 +241,14 @@ extension ByteBuffer {
             number(UInt64(8 + NodeID.length), 4)
             number(BusMessage.shardIDExtension << 16, 4)
             shardID.write(into: &self)
+            written += 1
+        }
+        if let missed = heartbeat.missedWrites {
+            number(UInt64(24 + NodeID.length), 4)
+            number(BusMessage.missedWritesExtension << 16, 4)
+            number(UInt64(bitPattern: missed.offset), 8)
+            number(missed.isVoteWithheld ? 1 : 0, 8)
+            missed.primary.write(into: &self)
             written += 1
         }
         for open in heartbeat.openSlots {

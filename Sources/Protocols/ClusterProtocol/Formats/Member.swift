@@ -37,7 +37,7 @@ struct RestartFlags: OptionSet, Sendable {
     static let yielding = RestartFlags(rawValue: 8)
     /// A replica answers that question. Older versions do not.
     static let reportsCopy = RestartFlags(rawValue: 16)
-    /// A replica is still loading its files.
+    /// It is still loading its files.
     static let loading = RestartFlags(rawValue: 32)
     /// It has loaded keys of its primary's slots, and has not synchronized since.
     static let hasLoadedCopy = RestartFlags(rawValue: 64)
@@ -106,8 +106,10 @@ final class Member {
     var hasLostData = false
     var restartFlags: RestartFlags = []
     var canTakeOver = false
-    /// A primary that has stopped: the offset up to which its files have the stream. Nil once it serves again.
-    var savedOffset: Int64?
+    /// A replica whose primary has failed, and whose copy is missing or too old for an election.
+    var cannotStand = false
+    /// Set from when a primary stops in order until it serves again.
+    var savedWrites: SavedWrites?
     /// What a replica of this node has last said that it holds.
     var copy: DataCopy?
     /// This node has resumed after a restart without this replica's answer, and has not heard from it since.

@@ -22,11 +22,14 @@ extension ClusterMachine {
 
     var hasCopy: Bool { !awaitsSync && replication.millisSinceContact != nil }
 
-    /// On the bus, a replica's offset is 0 exactly if it has no copy of its primary's data.
+    /// On the bus, a replica's offset is 0 if it has no copy of its primary's data. Clients do not read from such a one, so it is also 0
+    /// for a replica that has yet to catch up with a primary that works.
     var advertisedOffset: Int64 {
         if myself.isPrimary { return replication.offset }
         if hasCopy { return max(1, replication.offset) }
-        return standsWithLoadedCopy ? max(1, loadedCopy?.position?.offset ?? 0) : 0
+        if standsWithLoadedCopy { return max(1, loadedCopy?.position?.offset ?? 0) }
+        let hasLostPrimary = primary(of: myself)?.flags.isUnreachable == true
+        return hasLostPrimary && replication.millisSinceStream != nil ? replication.offset : 0
     }
 
     // MARK: Candidate
@@ -120,14 +123,26 @@ extension ClusterMachine {
     }
 
     private func mayReplace(_ head: Member) -> Bool {
-        guard !options.neverFailsOver, !lacksSavedWrites(of: head, at: advertisedOffset) else { return false }
+        !options.neverFailsOver && !mustWait(for: head, at: advertisedOffset)
+            && isRecentEnough(toReplace: head)
+    }
+
+    /// Whether this replica's primary has failed, and its copy keeps it from an election.
+    var cannotStand: Bool {
+        primary(of: myself).map { $0.hasFailed && !isRecentEnough(toReplace: $0) } == true
+    }
+
+    /// As in Redis, only the last contact counts, and not how far the replica has come: that decides its rank. A primary that has failed
+    /// takes no writes, so a copy gets no older from then on.
+    private func isRecentEnough(toReplace head: Member) -> Bool {
         if standsWithLoadedCopy { return true }
-        guard hasCopy, let silence = replication.millisSinceContact else {
+        guard let silence = replication.millisSinceStream ?? (hasCopy ? replication.millisSinceContact : nil)
+        else {
             return options.replicaValidityFactor == 0
                 && rivals(under: head).allSatisfy { $0.heardAt != nil && $0.offset == 0 }
         }
         if options.replicaValidityFactor == 0 || head.wantsToBeReplaced { return true }
-        return (silence - options.replicationPingPeriod) / options.nodeTimeout
+        return (silence - age(head.failedAt ?? now) - options.replicationPingPeriod) / options.nodeTimeout
             <= options.replicaValidityFactor
     }
 
@@ -138,6 +153,7 @@ extension ClusterMachine {
     /// Takes over the primary's slots. The new config epoch has been set.
     func replace(_ head: Member) {
         notice("promoted to primary in place of node \(head.id), with config epoch \(myself.configEpoch)")
+        warnOfWritesGivenUp(of: head, by: myself, at: advertisedOffset)
         stopReplicating()
         assign(head.slots, to: myself)
         inheritOpenSlots(of: head)
@@ -156,7 +172,7 @@ extension ClusterMachine {
         else { return }
         if !request.isForced {
             let hasFailed = head === myself ? recovery?.yieldedAt != nil : head.hasFailed
-            if lacksSavedWrites(of: head, at: request.offset) { return }
+            if withholdsVote(from: candidate, of: head, at: request.offset, on: link) { return }
             // The pause keeps a second replica from replacing the winner. The same replica may try again.
             guard hasFailed, head.votedFor == candidate.id || age(head.votedAt) >= 2 * options.nodeTimeout
             else { return }
@@ -171,6 +187,7 @@ extension ClusterMachine {
         (head.votedAt, head.votedFor) = (now, candidate.id)
         changed(isDurable: true)
         notice("voted for node \(candidate.id) in epoch \(config.currentEpoch)")
+        warnOfWritesGivenUp(of: head, by: candidate, at: request.offset)
         send(message(.vote), on: link)
     }
 }

@@ -107,7 +107,8 @@ extension ClusterMachine {
         message.discardsStrayKeys = config.discardsStrayKeys
         message.restartFlags = restartFlags
         message.canTakeOver = canTakeOver
-        message.stopsWithData = announcedStop != nil
+        message.cannotStand = cannotStand
+        if let announcedStop { (message.stopsWithData, message.offset) = (true, announcedStop.offset) }
         if let handover, let offset = handover.finalOffset, now < handover.offerEnd {
             (message.isPaused, message.offset) = (true, offset)
         }
@@ -132,7 +133,9 @@ extension ClusterMachine {
         guard member.isConnected, let link = member.outbound else { return }
         if member.pingSentAt == nil { member.pingSentAt = now }
         member.pingAdvance = 0
-        send(heartbeat(member.flags.has(.meet) ? .meet : .ping, forCoronet: member.isCoronet), on: link)
+        var request = heartbeat(member.flags.has(.meet) ? .meet : .ping, forCoronet: member.isCoronet)
+        request.asksIfLoading = member.savedWrites != nil
+        send(request, on: link)
     }
 
     /// Tells members (all by default) this node's state now, without waiting for their next PING.

@@ -162,7 +162,7 @@ extension ClusterMachine {
             announce()
         } else if !head.address.ip.isEmpty {
             followed = address
-            (replication.isLinkUp, replication.hasSynced) = (false, false)
+            (replication.isLinkUp, replication.hasSynced, replication.millisSinceStream) = (false, false, nil)
             actions.append(.follow(host: address.ip, port: address.port))
         }
     }

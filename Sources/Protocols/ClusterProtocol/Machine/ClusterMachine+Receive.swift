@@ -3,10 +3,8 @@ extension ClusterMachine {
     package func receive(_ message: BusMessage, on id: LinkID) {
         guard let link = links[id] else { return }
         receivedCounts[message.kind, default: 0] += 1
-        guard hasStarted else {
-            if message.kind == .ping { send(heartbeat(.pong, forCoronet: message.isCoronet), on: id) }
-            return
-        }
+        guard hasStarted else { return answerWhileLoading(message, on: id) }
+        if takeAnswerOfLoadingPrimary(message, on: id) { return }
         if message.kind == .pong, !link.isInbound, let member = link.member, !identify(member, by: message) {
             return
         }
@@ -89,6 +87,7 @@ extension ClusterMachine {
         (sender.isCoronet, sender.hasLostData) = (message.isCoronet, message.hasLostData)
         if (sender.offset == 0) != (message.offset == 0) { viewVersion += 1 }
         (sender.offset, sender.canTakeOver) = (message.offset, message.canTakeOver)
+        sender.cannotStand = message.cannotStand
         learnRestartState(of: sender, message)
         learnStop(of: sender, message)
         if sender.id == myself.primaryID { setDiscardsStrayKeys(message.discardsStrayKeys) }
@@ -101,6 +100,7 @@ extension ClusterMachine {
         case .heartbeat(let heartbeat):
             learnAttributes(of: sender, message, heartbeat)
             learnRoleAndSlots(of: sender, message, on: link)
+            if let missed = heartbeat.missedWrites { learn(missed) }
             failIfAgreed(heartbeat.gossip.compactMap { learn($0, from: sender) })
         case .fail(let id): learnFailure(of: id, from: sender)
         case .failures(let ids):

@@ -62,9 +62,9 @@ extension ClusterMachine {
     }
 
     var restartFlags: RestartFlags {
+        guard hasStarted else { return myself.isReplica ? [.reportsCopy, .loading] : .loading }
         if let recovery { return recovery.yieldedAt == nil ? .recovering : [.recovering, .yielding] }
         guard myself.isReplica else { return [] }
-        guard hasStarted else { return [.reportsCopy, .loading] }
         return loadedCopy == nil ? .reportsCopy : [.reportsCopy, .hasLoadedCopy]
     }
 
@@ -86,12 +86,10 @@ extension ClusterMachine {
 
     // MARK: Replica
 
-    /// A replica answers PINGs while it loads, so that a restarted primary waits for it. A primary that loads is replaced.
-    package var acceptsLinks: Bool { hasStarted || myself.isReplica }
-
     /// Whether the node should call `report`, at every tick.
     package var isAskedForCopy: Bool {
-        hasCopy && primary(of: myself)?.restartFlags.contains(.recovering) == true
+        primary(of: myself)?.restartFlags.contains(.recovering) == true
+            && (hasCopy || loadedCopy == nil && advertisedOffset > 0)
     }
 
     package func report(_ copy: DataCopy) {

@@ -60,8 +60,8 @@ package final class ClusterMachine {
     package var isStopping = false
     /// Its disk has stalled or failed, so that it would not take writes as a primary.
     package var hasDiskTrouble = false
-    /// It is stopping, and will find all of its writes in its files when it starts again.
-    package var stopsWithData = false
+    /// Set while it is stopping, if it will find all of its writes in its files: the offset at which the last one ends.
+    package var savedOffset: Int64?
     /// What it has last told the others of that.
     var announcedStop: (offset: Int64, at: Int64)?
     var recovery: Recovery? { didSet { if (oldValue == nil) != (recovery == nil) { viewVersion += 1 } } }

@@ -20,6 +20,8 @@ package struct ClusterOptions: Equatable, Sendable {
     /// How long gossip cannot bring back a forgotten member.
     package var banTime: Int64 = 60_000
     package var replicaValidityFactor: Int64 = 10
+    /// How long a shard waits for a primary that has stopped with writes that its replicas lack. Negative for no limit.
+    package var savedWritesTimeout: Int64 = 60_000
     package var replicationPingPeriod: Int64 = 10_000
     package var neverFailsOver = false
     package var migrationBarrier = 1
@@ -47,6 +49,9 @@ package struct ReplicationStatus: Sendable {
     package var millisSinceContact: Int64?
     /// The link has been up since the last `follow`, if only between two ticks.
     package var hasSynced = false
+    /// Since the primary's stream last flowed, also if this replica had not caught up, or a full sync has replaced its data since. Nil if
+    /// it has not flowed since the last `follow`.
+    package var millisSinceStream: Int64?
 }
 
 /// What the machine asks its node to do.

@@ -1,6 +1,8 @@
 import Admin
 import Commands
 import Hooks
+import Replication
+import Wire
 
 extension CoreState {
     /// CLIENT: connections seen from outside. What concerns others asks all cores.
@@ -30,7 +32,7 @@ extension CoreState {
                 connections[index].flags.insert(.followsRedirects)
             }
             connections[index].reply.ok()
-        case .clientImportSource: SmallCommands.importSource(call.arguments, reply: &connections[index].reply)
+        case .clientImportSource: return clientImportSource(index, call)
         case .clientReply: clientReply(index, call)
         case .clientNoEvict: switchFlag(index, call, .noEvict)
         case .clientNoTouch: switchFlag(index, call, .noTouch)
@@ -85,6 +87,38 @@ extension CoreState {
         } else {
             connections[index].reply.syntaxError()
         }
+    }
+
+    /// CLIENT IMPORT-SOURCE ON | OFF | LEASE milliseconds. LEASE answers whether the node was in import mode.
+    private mutating func clientImportSource(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        let (mode, isLease) = (call.arguments[2], call.arguments[2].spells("lease"))
+        if call.arguments.count != (isLease ? 4 : 3) {
+            connections[index].reply.error("ERR wrong number of arguments for 'client|import-source' command")
+        } else if node.region != nil, isLease || mode.spells("on") {
+            connections[index].reply.error("ERR a node of a region takes no writes in import mode")
+        } else if mode.spells("on"), !replication.importMode.isOn {
+            connections[index].reply.error("ERR Server is not in import mode")
+        } else if !isLease {
+            switchFlag(index, call, .importSource)
+        } else if connections[index].flags.contains(.restricted), !user(of: index).mayRun(.configSet) {
+            connections[index].reply.error(
+                "NOPERM only a user who may run CONFIG SET can turn on import mode")
+        } else if let millis = Decimal.parse(call.arguments[3]),
+            (0...ImportMode.leaseMillisMax).contains(millis)
+        {
+            return askAllCores(for: index) { state -> Bool in
+                let wasOn = state.replication.importMode.isOn
+                state.replication.importMode.lease(millis: millis, at: state.instant)
+                state.updateReplicationConditions()
+                return wasOn
+            } finish: { _, answers, reply in
+                reply.integer(answers.contains(false) ? 0 : 1)
+            }
+        } else {
+            connections[index].reply.error(
+                "ERR the lease must be from 0 to \(ImportMode.leaseMillisMax) milliseconds")
+        }
+        return .goOn
     }
 
     /// CLIENT NO-EVICT, CLIENT NO-TOUCH: ON | OFF

@@ -127,6 +127,7 @@ extension CoreState {
             (.subscribed, .subscribed),
             ([.inTransaction, .executing], .inTransaction), (.closingAfterReply, .closingAfterReply),
             (.unixSocket, .unixSocket), (.readOnly, .readOnly), (.noEvict, .noEvict), (.noTouch, .noTouch),
+            (.importSource, .importSource),
         ]
         var info = ClientInfo(traits(of: index))
         info.states = states.filter { flags.contains(anyOf: $0.0) }.map(\.1)

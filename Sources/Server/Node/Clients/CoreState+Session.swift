@@ -42,7 +42,7 @@ extension CoreState {
         if connections[index].flags.contains(.monitor) { forgetMonitor(connections[index].socket) }
         connections[index].flags.subtract([
             .monitor, .readOnly, .replyOff, .replySkipNext, .noTouch, .authenticated, .marksScriptErrors,
-            .shared,
+            .shared, .importSource,
         ])
         connections[index].account = nil
         forgetTransaction(index)

@@ -11,7 +11,7 @@ extension Connection {
             case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
             case scriptClient, memcached, regionLink, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
-            case dropsOutput, sendsCopies
+            case dropsOutput, sendsCopies, importSource
         }
 
         let rawValue: UInt64
@@ -39,6 +39,8 @@ extension Connection {
         static let silenced: Flags = [.replyOff, .replySkipThis, .replySkipNext]
         static var noEvict: Self { Self(.noEvict) }
         static var noTouch: Self { Self(.noTouch) }
+        /// CLIENT IMPORT-SOURCE ON.
+        static var importSource: Self { Self(.importSource) }
         static var monitor: Self { Self(.monitor) }
         /// Came over the Unix socket.
         static var unixSocket: Self { Self(.unixSocket) }
@@ -65,7 +67,7 @@ extension Connection {
         @inline(__always) static var diverting: Flags {
             hindering.union([
                 .hasDependencies, .authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput,
-                .asking,
+                .asking, .importSource,
             ])
         }
         /// Nobody will read its replies: they are dropped, while its commands still run.

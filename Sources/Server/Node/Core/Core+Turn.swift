@@ -32,6 +32,7 @@ extension Core where Ring: ~Copyable {
         state.instant = ring.now()
         state.admin.ring = ring.counters
         state.readClock(at: state.instant, cycles: cyclesAtBegin) { (ring.wallClockNanos(), ring.now()) }
+        state.sampler.beginTurn(at: state.instant)
         if state.pacing.isOver(at: state.instant) { pace() }
         if state.awaitsStart { state.beginStartIfPrepared() }
         if state.tuning.maxMemory > 0 || state.memory.groups.isInUse {

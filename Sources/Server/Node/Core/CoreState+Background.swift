@@ -105,6 +105,7 @@ extension CoreState {
             turns: (statistics.counters.turns, statistics.counters.turnCycles))
         panel.keys.store(shard.keyCount, ordering: .relaxed)
         panel.changes.store(shard.changes, ordering: .relaxed)
+        if replication.importMode.endLeaseIfDue(at: instant) { updateReplicationConditions() }
         saveIfDue()
         rewriteIfDue()
         if id == .first {
@@ -183,6 +184,7 @@ extension CoreState {
             let millis = UInt64(max(0, due.rawValue - now.rawValue))
             deadline = min(deadline, instant.advanced(byMillis: millis))
         }
+        if let wakesBy = sampler.wakesBy { deadline = min(deadline, wakesBy) }
         if links.isResolving { deadline = min(deadline, instant.advanced(byMillis: 1)) }
         // Other cores make room for them.
         if !postponed.isEmpty || ordering.awaitsRoom {

@@ -77,7 +77,9 @@ extension CoreState {
         let call = Call(
             command, arguments, hash: request.hash, database: connections[index].database, now: now,
             lateMillis: clock.time.lateMillis,
-            flags: connections[index].flags.isDisjoint(with: [.noTouch, .executing, .primaryLink])
+            flags: connections[index].flags.isDisjoint(with: [
+                .noTouch, .executing, .primaryLink, .importSource,
+            ])
                 ? tuning.callFlags : callFlags(index),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             random: statistics.chance, maxMemory: tuning.maxMemory)
@@ -275,7 +277,11 @@ extension CoreState {
         var flags = tuning.callFlags
         if connections[index].flags.contains(.noTouch) { flags.insert(.noTouch) }
         if connections[index].flags.contains(.executing) { flags.insert(.holdsKeys) }
-        if isPrimaryLink(index) { flags.insert(.replays) }
+        if isPrimaryLink(index)
+            || connections[index].flags.contains(.importSource) && replication.importMode.isOn
+        {
+            flags.insert(.replays)
+        }
         return flags
     }
 }

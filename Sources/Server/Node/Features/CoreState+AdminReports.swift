@@ -191,6 +191,7 @@ extension CoreState {
         var report = admin.report(
             of: shard, statistics, databaseCount: tuning.databases, needs: needs, at: now)
         report.isLoading = conditions.contains(.loading)
+        report.isImporting = replication.importMode.isOn
         report.isCongested = pause.isCongested || pause.isForGood
         addClients(to: &report)
         let budget = memory.report(at: instant)
@@ -205,7 +206,7 @@ extension CoreState {
             report: report,
             snapshotBytes: (snapshotBytesHeld, snapshotBytesPeak),
             aof: aof.report(isLoading: conditions.contains(.loading)),
-            replication: replicationReport,
+            replication: replicationReport(),
             caching: caching.report(of: shard),
             compression: compression.report(of: shard),
             keyGroups: needs.contains(.keyGroups) ? keyGroups.report(of: shard, at: now) : nil)

@@ -212,14 +212,17 @@ extension CoreState {
         let progress = replication.progress(at: instant)
         inputs.isServing = node.isServing.load(ordering: .acquiring)
         inputs.isStopping = isStopping || pause.isForGood
-        inputs.stopsWithData =
-            isStopping && (node.persistence.hasSavedForStop.load(ordering: .relaxed) || aof.keepsAllWrites)
+        if isStopping, node.persistence.hasSavedForStop.load(ordering: .relaxed) || aof.keepsAllWrites {
+            let lastWrite = node.cores.reduce(1) { max($0, $1.lastWriteOffset.load(ordering: .relaxed)) }
+            inputs.savedOffset = min(progress.offset, lastWrite)
+        }
         inputs.cannotLog = conditions.contains(.cannotLog) || aof.isStalled
         inputs.laggingCopy = progress.laggingCopy
         inputs.flushCount = shard.flushCount
         inputs.hasKeys = cluster.servesWithoutData && publishedKeyCount > 0
         (inputs.replicationOffset, inputs.isPrimaryLinkUp) = (progress.offset, progress.isLinkUp)
         inputs.millisSinceContact = progress.millisSinceContact
+        inputs.millisSinceStream = progress.millisSinceStream
         inputs.holdsLoadedData = replication.holdsLoadedData
         inputs.loadedPosition = replication.loadedPosition
         return inputs

@@ -31,14 +31,16 @@ extension CoreState {
     /// As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
     private var evictionPace: EvictionPace? {
         if conditions.contains(.loading) || compression.isFinishingLoad { memory.noteCopy(at: instant) }
-        guard !conditions.contains(.loading), !pause.isTimed else { return nil }
+        guard !conditions.contains(.loading), !keepsAllKeys else { return nil }
         guard memory.isCopying(at: instant) else { return .ahead }
         // No core can tell that compression is done: another may not have had its turn yet.
         return compression.isInUse ? .onDemand : .atLimit
     }
 
+    private var keepsAllKeys: Bool { pause.isTimed || replication.importMode.isOn }
+
     mutating func memoryFeatureDeadline() -> Instant? {
-        memory.deadline(at: instant, isPaused: pause.isTimed)
+        memory.deadline(at: instant, isPaused: keepsAllKeys)
     }
 
     mutating func applyMemorySettings() {
@@ -68,7 +70,7 @@ extension CoreState {
             used: memory.whole.usedBytesOfOthers + shard.usedBytes + memory.clientBytes)
     }
 
-    var mayEvict: Bool { memory.mayEvict(isPaused: pause.isTimed) }
+    var mayEvict: Bool { memory.mayEvict(isPaused: keepsAllKeys) }
 
     /// The one way to make room, before a write that may bring so many bytes: reclaims what has expired, compresses, evicts, and only then
     /// refuses. A client's write evicts rather than wait for compression.
@@ -104,6 +106,7 @@ extension CoreState {
             return mayWait ? .later : .made
         }
         if bytesToFit > 0, !pressure.isOver { return .none }
+        if replication.importMode.isOn { return .none }
         if scope == .all {
             if memory.needsClientCount(at: instant) { countClientBytes() }
             // Reserves have to be known as they are now.

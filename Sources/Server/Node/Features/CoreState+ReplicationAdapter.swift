@@ -151,19 +151,26 @@ extension CoreState {
         if shard.isReplica, !replication.isReplica { memory.noteCopy(at: instant) }
         shard.isReplica = replication.isReplica
         shard.keepsExpired = pause.isTimed || replication.keepsExpiredKeys
+        // An import's last command has left the shard showing expired keys.
+        if shard.keepsPastDeadlines, !choosesExpiryView, !conditions.contains(.loading) {
+            shard.isReplaying = false
+        }
+        shard.keepsPastDeadlines = replication.importMode.isOn
     }
 
     /// Whether a connection applies the primary's stream.
     @inline(__always)
     func isPrimaryLink(_ index: ConnectionIndex) -> Bool { connections[index].flags.contains(.primaryLink) }
 
-    /// Before a call touches the shard. On a replica the primary's commands see expired keys, which clients do not.
+    /// Before a call touches the shard. The commands of a replica's primary or of an import see expired keys, which clients do not.
     @inline(__always)
     mutating func chooseExpiryView(for flags: CallFlags) {
         if choosesExpiryView { shard.chooseExpiryView(for: flags) }
     }
 
-    @inline(__always) var choosesExpiryView: Bool { replication.isReplica && !conditions.contains(.loading) }
+    @inline(__always) var choosesExpiryView: Bool {
+        (replication.isReplica || replication.importMode.isOn) && !conditions.contains(.loading)
+    }
 
     // MARK: Commands
 
@@ -228,7 +235,7 @@ extension CoreState {
             connections[index].reply.integer(count)
         case .role:
             return report(for: index, from: [.first]) {
-                $0.replicationReport
+                $0.replicationReport()
             } finish: { _, reports, reply in
                 reports[0].writeRole(to: &reply)
             }
@@ -307,7 +314,11 @@ extension CoreState {
 
     // MARK: For other features
 
-    var replicationReport: ReplicationReport { replication.report(at: instant) }
+    /// Its offset counts all writes that this core has run. The other cores publish theirs before they answer.
+    mutating func replicationReport() -> ReplicationReport {
+        if !journaling.isCollecting, !effects.isInTransaction { publishEffects() }
+        return replication.report(at: instant)
+    }
 
     mutating func holdExpiry(_ holds: Bool) {
         withReplication { replication, _ in replication.holdExpiry(holds) }
@@ -360,6 +371,6 @@ extension ReplicationTuning {
 extension Shard {
     @inline(__always)
     mutating func chooseExpiryView(for flags: CallFlags) {
-        (isReplaying, servesLocalClient) = (flags.contains(.replays), !flags.contains(.replays))
+        (isReplaying, servesLocalClient) = (flags.contains(.replays), isReplica && !flags.contains(.replays))
     }
 }

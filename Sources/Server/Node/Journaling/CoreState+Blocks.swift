@@ -115,7 +115,7 @@ extension CoreState {
         }
         guard step.parent == nil else { return }
         publishEffects()
-        step.block.publish(to: node.journal, for: step.audience)
+        if step.block.publish(to: node.journal, for: step.audience) { noteLastWrite() }
         if case .wave(let wave) = step.work, isDone { record(wave, of: step) }
         if step.audience.contains(.aof) { journaling.mustWakeAOF = true }
     }

@@ -23,7 +23,11 @@ extension CoreState {
     var feedsAOF: Bool { journaling.audience.contains(.aof) }
 
     /// Whether replicas receive this core's writes from now on. Call it in the body of an all-shard step.
-    mutating func setJournalsForReplicas(_ isOn: Bool) { setJournals(isOn, for: .replicas) }
+    mutating func setJournalsForReplicas(_ isOn: Bool) {
+        setJournals(isOn, for: .replicas)
+        // It is unknown what the stream so far has ended with.
+        noteLastWrite()
+    }
 
     /// Adds or removes a consumer of this core's writes.
     mutating func setJournals(_ isOn: Bool, for consumer: Journal.Audience) {
@@ -51,6 +55,13 @@ extension CoreState {
         guard effects.count > 0 else { return }
         node.journal.append(
             effects.writer.buffer.bytes, for: journaling.audience, databases: effects.databases)
+        if cluster.isOn, effects.hasWrites { noteLastWrite() }
         effects.removeAll()
+    }
+
+    /// The journal ends with a client's write. A cluster's primary that stops says where the last one is, since a replica that lacks
+    /// only pings, messages and removals has lost nothing.
+    func noteLastWrite() {
+        if cluster.isOn { panel.lastWriteOffset.store(node.journal.offset, ordering: .relaxed) }
     }
 }

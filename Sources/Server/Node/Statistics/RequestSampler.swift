@@ -12,12 +12,14 @@ struct RequestSampler {
             case queued
             /// Replies before this ticket are awaited.
             case running(until: UInt32)
-            /// The replies leave with the next send. `couldSend` is false while an earlier send is in flight.
-            case answered(couldSend: Bool)
+            /// The replies leave with the next send.
+            case answered
         }
 
         let client: SocketID
         let arrival: Instant
+        /// The first of them may have come so much earlier.
+        var spreadNanos: UInt64 = 0
         /// With those of the receives that were not sampled.
         let requestCount: Int
         /// Bytes that have come behind them, and had to wait too.
@@ -28,6 +30,10 @@ struct RequestSampler {
     /// A sample costs a system call. So `interval` grows up to this while samples come closer than `gapNanos`, and shrinks when they are rarer.
     private static var intervalMax: UInt64 { 64 }
     private static var gapNanos: UInt64 { 10_000_000 }
+    /// A stall is noticed if it lasts this long after a sample, and `lateNanosMin` more.
+    private static var watchNanos: UInt64 { 30_000_000 }
+    private static var lateNanosMin: UInt64 { 5_000_000 }
+    private static var stallSamplesMax: Int { 64 }
     /// While so many are under way, no more begin.
     static var samplesMax: Int { 1024 }
 
@@ -38,9 +44,27 @@ struct RequestSampler {
     var samples: [Sample] = []
     /// Of the previous turn.
     var turn = (began: Instant.past, cycles: UInt64(0))
+    /// While requests come, the core sleeps no longer than this. So it knows that it was held up if it wakes later.
+    private(set) var wakesBy: Instant?
+    /// The latest time in which the core did not get to run.
+    private var stall = (from: Instant.past, to: Instant.past)
     private var randomState: UInt64 = 0x9E37_79B9_7F4A_7C15
 
     init() { samples.reserveCapacity(16) }
+
+    /// At the beginning of each turn.
+    @inline(__always)
+    mutating func beginTurn(at instant: Instant) {
+        if let wakesBy, instant >= wakesBy { endWatch(at: instant, due: wakesBy) }
+    }
+
+    /// The receives that follow a stall are few, and may hold most requests. So `stallSamplesMax` of them are sampled one by one.
+    @inline(never)
+    private mutating func endWatch(at instant: Instant, due: Instant) {
+        wakesBy = nil
+        guard instant.nanoseconds(since: due) > Self.lateNanosMin else { return }
+        (stall, receivesLeft) = ((turn.began, instant), 1)
+    }
 
     /// Chooses the next receive to sample. Returns how many receives the present one stands for.
     private mutating func drawNext(at time: Instant) -> Int {
@@ -77,7 +101,14 @@ struct RequestSampler {
     mutating func begin(
         of connection: borrowing Connection, _ bytes: RawSpan, inTurnOf instant: Instant, at realTime: Instant
     ) {
-        let weight = drawNext(at: instant)
+        let followsStall = instant.nanoseconds(since: stall.to) < Self.lateNanosMin
+        var weight = 1
+        if followsStall, samples.count < Self.stallSamplesMax {
+            receivesLeft = 1
+        } else {
+            weight = drawNext(at: instant)
+        }
+        wakesBy = instant.advanced(byNanoseconds: Self.watchNanos)
         guard samples.count < Self.samplesMax, connection.flags.isDisjoint(with: .replicationLink) else {
             return
         }
@@ -88,12 +119,21 @@ struct RequestSampler {
         let silence =
             connection.flags.contains(.unixSocket) ? nil : ArrivalTime.silenceNanos(of: connection.descriptor)
         let count = Self.requestCount(in: bytes)
-        let waited = ArrivalTime.waitedNanos(
-            turnNanos: turnNanos, gapNanos: sinceLast - min(sinceLast, turnNanos),
-            silenceNanos: silence.map { $0 - min($0, passed) },
-            isLast: count == 1, random: random())
+        // TCP knows only when the last request came. After a stall, the others have come at any time before it.
+        let isSpread = count > 1 && followsStall
+        let silent = silence.map { $0 - min($0, passed) }
+        let waited =
+            isSpread
+            ? silent ?? 0
+            : ArrivalTime.waitedNanos(
+                turnNanos: turnNanos, gapNanos: sinceLast - min(sinceLast, turnNanos), silenceNanos: silent,
+                isLast: count == 1, random: random())
         let arrival = Instant(nanoseconds: instant.nanoseconds - min(instant.nanoseconds, waited))
-        samples.append(Sample(client: connection.socket, arrival: arrival, requestCount: count * weight))
+        samples.append(
+            Sample(
+                client: connection.socket, arrival: arrival,
+                spreadNanos: isSpread ? arrival.nanoseconds(since: stall.from) : 0,
+                requestCount: count * weight))
     }
 
     /// More bytes have come for a connection whose query buffer is not empty.
@@ -138,20 +178,26 @@ struct RequestSampler {
             return stage
         }
         // Without a reply it was a part of a request, or its client wants none.
-        return connection.reply.buffer.isEmpty ? nil : .answered(couldSend: !flags.contains(.sending))
+        return connection.reply.buffer.isEmpty ? nil : .answered
     }
 
-    /// After the turn's sends.
+    /// After the turn's sends. A reply that waits behind an earlier send waits for its reader or the network, so it counts as sent.
     @inline(never)
     mutating func finish(
         _ connections: borrowing ConnectionTable, at realTime: Instant, into latencies: inout RequestLatencies
     ) {
         for position in samples.indices.reversed() {
             let sample = samples[position]
-            guard case .answered(couldSend: true) = sample.stage,
+            guard case .answered = sample.stage,
                 connections[sample.client.index].flags.contains(.sending)
             else { continue }
-            latencies.note(nanos: realTime.nanoseconds(since: sample.arrival), requests: sample.requestCount)
+            let parts = sample.spreadNanos > 0 ? min(16, sample.requestCount) : 1
+            for part in 0..<parts {
+                let earlier = sample.spreadNanos / UInt64(parts) * UInt64(part)
+                latencies.note(
+                    nanos: realTime.nanoseconds(since: sample.arrival) + earlier,
+                    requests: (sample.requestCount + part) / parts)
+            }
             remove(at: position)
         }
     }

@@ -110,6 +110,7 @@ extension CoreState {
         guard journaling.spare.count > 0 else { return }
         node.journal.append(
             journaling.spare.writer.buffer.bytes, for: step.audience, databases: journaling.spare.databases)
+        noteLastWrite()
         journaling.spare.removeAll()
     }
 

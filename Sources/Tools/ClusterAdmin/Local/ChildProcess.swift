@@ -6,13 +6,13 @@ import Reactor
 /// Its standard input is a pipe whose only writer is this process, set up for signal-driven I/O with SIGTERM as the
 /// signal (fcntl(2), F_SETSIG). Nothing is ever written, so the only event is the kernel closing the pipe on our exit.
 /// It has its own process group, so that Ctrl-C reaches the parent alone.
-final class ChildProcess {
+package final class ChildProcess {
     let id: pid_t
     private let lifeline: Int32
     private var waitStatus: Int32?
 
     /// - Parameter log: The file to which standard output and standard error are appended.
-    init(_ arguments: [String], log: String) throws {
+    package init(_ arguments: [String], log: String) throws {
         // An inherited SIG_IGN would discard the exit status.
         signal(SIGCHLD, SIG_DFL)
         var ends: [Int32] = [-1, -1]
@@ -57,7 +57,7 @@ final class ChildProcess {
         return number == 0 ? "exited with status \(status >> 8)" : "was killed by signal \(number)"
     }
 
-    func send(_ signal: Int32) {
+    package func send(_ signal: Int32) {
         if isRunning { kill(id, signal) }
     }
 

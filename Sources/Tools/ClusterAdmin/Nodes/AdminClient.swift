@@ -8,6 +8,7 @@ package final class AdminClient {
     private let user: String?
     /// For new connections.
     package var password: String?
+    package var passwordAdvice = "set REDISCLI_AUTH or pass --password"
     private let tls: TLSSource?
     private let timeoutSeconds: Int
     private let pause: () throws -> Void
@@ -37,7 +38,7 @@ package final class AdminClient {
             let text = String(decoding: bytes, as: UTF8.self)
             if text.hasPrefix("LOADING") { throw NodeIsLoading(node: node) }
             if text.hasPrefix("NOAUTH") {
-                throw AdminError("\(node): a password is required; set REDISCLI_AUTH or pass --password")
+                throw AdminError("\(node): a password is required; \(passwordAdvice)")
             }
             throw AdminError("\(node): \(words.prefix(2).joined(separator: " ")) failed: \(text)")
         default: throw AdminError("\(node): unexpected reply to \(words.prefix(2).joined(separator: " "))")

@@ -67,10 +67,12 @@ extension ChangePlan {
             case .replicate(let node, let primary):
                 try client.persist(for: "\(node.address) to sync", seconds: timeoutSeconds) {
                     let state = try client.state(of: node.address)
-                    if state.view.myself.primaryID == primary.id {
-                        return state.isLinkUp ? nil : "its link to the primary is not up"
+                    // The shard may have failed over since the plan was made.
+                    let head = state.view[primary.id]?.primaryID ?? primary.id
+                    if state.view.myself.primaryID == head || head == node.id {
+                        return state.isLinkUp || head == node.id ? nil : "its link to the primary is not up"
                     }
-                    try client.run(["CLUSTER", "REPLICATE", primary.id], on: node.address)
+                    try client.run(["CLUSTER", "REPLICATE", head], on: node.address)
                     return "it is not a replica yet"
                 }
             case .adopt(let node, let dead):
@@ -81,6 +83,9 @@ extension ChangePlan {
                     try client.run(["CLUSTER", "ADDSLOTSRANGE"] + missing.rangeArguments, on: node.address)
                 }
             case .forget(let member):
+                if let node = members.first(where: { $0.id == member.id }) {
+                    try leaveShard(node, seconds: timeoutSeconds, say: say)
+                }
                 members.removeAll { $0.id == member.id }
                 // The member that was asked comes last, so that a second run still finds the node there.
                 let asked = survey.status.view.myself.id
@@ -95,13 +100,28 @@ extension ChangePlan {
                     try reset(node)
                 }
             case .handOver(let primary, let replica):
-                try client.handOver(from: primary, to: replica, seconds: timeoutSeconds)
+                let reason = try client.handOver(
+                    shardOf: primary, to: replica, among: members, seconds: timeoutSeconds)
+                if let reason { say("Left out: \(reason).") }
                 try waitForAgreement(among: members, seconds: timeoutSeconds)
             }
         }
         try waitForAgreement(among: members, seconds: timeoutSeconds)
         for line in members.first.map({ client.warningLines(asking: $0.address) }) ?? [] { say(line) }
         say("Done.")
+    }
+
+    /// Before a node is removed. A failover may have made it a primary since the plan was made.
+    private func leaveShard(_ node: Candidate, seconds: Int, say: (String) -> Void) throws {
+        var ownsSlots = false
+        try client.retry(for: "\(node.address) to answer", seconds: seconds) {
+            ownsSlots = try !client.view(from: node.address).myself.slots.isEmpty
+        }
+        guard ownsSlots else { return }
+        guard try client.vacate(node, seconds: seconds, say: say) else {
+            throw AdminError("\(node.address) has got slots since the plan was made; run the command again")
+        }
+        try waitForAgreement(among: nodes, seconds: seconds)
     }
 
     /// A node that does not answer is no reason to stop: the slots have moved.

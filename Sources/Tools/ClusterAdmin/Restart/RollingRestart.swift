@@ -5,12 +5,14 @@ import Wire
 /// `coronet cluster restart`: restarts one node at a time, and only while the cluster is healthy and that node serves no slot.
 ///
 /// Replicas come first, so that in an upgrade slots only ever pass to the new version. The tool does the hand-overs itself,
-/// with CLUSTER FAILOVER, so the nodes may be of any version. Making a plan changes nothing.
+/// with CLUSTER FAILOVER, so the nodes may be of any version. Making a plan changes nothing, and each step is decided anew from the
+/// cluster as it is then.
 package struct RollingRestart {
     private enum Step {
         /// - Parameter ownsSlots: it has no replica, and the operator has accepted the outage.
         case restart(Candidate, command: String, ownsSlots: Bool)
-        case handOver(from: Candidate, to: Candidate)
+        /// - Parameter shard: its primary when the plan was made.
+        case handOver(from: Candidate, to: Candidate, shard: Candidate)
     }
 
     /// Time for clients to be redirected by a former primary before it stops.
@@ -54,14 +56,14 @@ package struct RollingRestart {
             let replicas = survey.replicas(of: primary.id)
             try warnOfRefusedWrites(primary, replicaCount: replicas.count)
             if let successor = better[primary.id] {
-                steps.append(.handOver(from: primary, to: successor))
+                steps.append(.handOver(from: primary, to: successor, shard: primary))
                 if isDue(primary) { steps.append(restart(primary)) }
             } else if !isDue(primary) {
                 continue
             } else if let standIn = replicas.first(where: \.mayTakeOver) ?? replicas.first {
                 steps += [
-                    .handOver(from: primary, to: standIn), restart(primary),
-                    .handOver(from: standIn, to: primary),
+                    .handOver(from: primary, to: standIn, shard: primary), restart(primary),
+                    .handOver(from: standIn, to: primary, shard: primary),
                 ]
             } else {
                 try refuse(
@@ -118,7 +120,7 @@ package struct RollingRestart {
     private func title(of step: Step) -> String {
         switch step {
         case .restart(let node, let command, _): "Restart \(node.address): \(command)"
-        case .handOver(let primary, let replica): "Hand over from \(primary.address) to \(replica.address)"
+        case .handOver(let primary, let replica, _): "Hand over from \(primary.address) to \(replica.address)"
         }
     }
 
@@ -131,12 +133,22 @@ package struct RollingRestart {
         for (index, step) in steps.enumerated() {
             say("[\(index + 1)/\(steps.count)] \(title(of: step))")
             switch step {
-            case .handOver(let primary, let replica):
-                try client.handOver(from: primary, to: replica, seconds: timeoutSeconds)
+            case .handOver(_, let replica, let shard):
+                let reason = try client.handOver(
+                    shardOf: shard, to: replica, among: nodes, seconds: timeoutSeconds)
+                if let reason { say("Left out: \(reason).") }
                 try waitUntilHealthy(runIDs, seconds: timeoutSeconds)
                 if case .restart? = steps[(index + 1)...].first { usleep(Self.redirectMicros) }
             case .restart(let node, let command, let ownsSlots):
-                try restart(node, by: command, ownsSlots: ownsSlots, &runIDs, seconds: timeoutSeconds)
+                if try !client.view(from: node.address).myself.slots.isEmpty {
+                    if try client.vacate(node, seconds: timeoutSeconds, say: say) {
+                        try waitUntilHealthy(runIDs, seconds: timeoutSeconds)
+                        usleep(Self.redirectMicros)
+                    } else if !ownsSlots {
+                        throw AdminError("\(node.address) has become a primary without a replica")
+                    }
+                }
+                try restart(node, by: command, &runIDs, seconds: timeoutSeconds)
             }
         }
         for line in client.warningLines(asking: member) { say(line) }
@@ -144,11 +156,8 @@ package struct RollingRestart {
     }
 
     private func restart(
-        _ node: Candidate, by command: String, ownsSlots: Bool, _ runIDs: inout [String: String], seconds: Int
+        _ node: Candidate, by command: String, _ runIDs: inout [String: String], seconds: Int
     ) throws {
-        guard try ownsSlots || client.view(from: node.address).myself.slots.isEmpty else {
-            throw AdminError("\(node.address) has become a primary since the plan was made")
-        }
         let users = try client.users(of: node.address)
         try RestartCommand.run(command, timeoutSeconds: seconds)
         let before = runIDs.removeValue(forKey: node.id)

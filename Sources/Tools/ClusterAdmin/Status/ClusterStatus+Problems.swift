@@ -32,14 +32,29 @@ extension ClusterStatus {
         let copies = replicas.compactMap { replica in
             replica.state.map {
                 "replica \(replica.member.address) has \(counted($0.keyCount, "key"))"
-                    + ($0.hasNeverSynced ? " and has not synced" : "")
+                    + (Self.obstacle(toElecting: replica.member, $0).map { " and \($0)" } ?? "")
             }
         }
         let voters = entries.filter { !$0.member.slots.isEmpty }
         let option = 2 * voters.count { !$0.isDead } > voters.count ? "FORCE" : "TAKEOVER"
         return "\(shard) has no live primary; start \(node)"
+            + (option == "FORCE" ? "" : ", since no majority of the primaries is left to elect a replica")
             + "; only if it is gone for good and no replica takes over, send CLUSTER FAILOVER \(option) to one: \(HealthCondition.forcedFailoverRisk)"
             + (copies.isEmpty ? "" : " (\(copies.joined(separator: "; ")))")
+    }
+
+    /// Why a replica does not stand for election, as far as any server's settings and INFO show it.
+    private static func obstacle(toElecting replica: ClusterView.Member, _ state: NodeState) -> String? {
+        if state.hasNeverSynced { return "has not synced" }
+        if replica.flags.contains("nofailover") { return "has cluster-replica-no-failover set" }
+        let (factor, timeout) = (
+            NodeState.count(state.settings?["cluster-replica-validity-factor"]) ?? 0,
+            NodeState.count(state.settings?["cluster-node-timeout"]) ?? 0
+        )
+        guard factor > 0, let seconds = state.number("master_link_down_since_seconds"),
+            Double(seconds) * 1000 > Double(timeout) * (Double(factor) + 1) + 10_000
+        else { return nil }
+        return "has been out of sync for \(seconds) s, beyond cluster-replica-validity-factor"
     }
 
     /// One line for all members that cannot be read for the same reason.

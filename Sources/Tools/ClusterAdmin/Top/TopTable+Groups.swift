@@ -45,11 +45,20 @@ extension TopTable {
         return lines + (rest > 0 ? [Line(text: "and \(rest) more; see INFO keygroups")] : [])
     }
 
-    /// Each node counts by its reads. Empty unless some node has a curve.
+    /// Each node counts by its reads. Empty unless some node has a curve, or will have one.
     var curve: [Line] {
         let nodes = primaries.compactMap(\.now).filter { $0.info["curve_status"] == "ok" }
+        let early = primaries.count { $0.now?.info["curve_status"] == "too_little_traffic" }
+        let note =
+            early > 0
+            ? [
+                Line(
+                    text:
+                        "\(early) of \(primaries.count) primaries: too little traffic so far for a hit-ratio curve"
+                )
+            ] : []
         let reads = nodes.map { $0.number("curve_reads_per_sec") ?? 0 }
-        guard case let all = reads.reduce(0, +), all > 0 else { return [] }
+        guard case let all = reads.reduce(0, +), all > 0 else { return note }
         let points = Self.curveSizes.map { size in
             let field = "curve_size_\(size)"
             let hits = zip(nodes, reads).reduce(0) { $0 + ($1.0.part("hit_ratio", of: field) ?? 0) * $1.1 }
@@ -59,6 +68,7 @@ extension TopTable {
             ["MEMORY"]
                 + zip(Self.curveSizes, points).map { Self.size($1.bytes) + ($0 == 100 ? " (now)" : "") },
             [["estimated hit rate"] + points.map { Self.percent($0.ratio) }], numbers: 1..<1 + points.count)
+            + note
     }
 
     private func total(_ field: String, _ part: String) -> Double {

@@ -14,6 +14,12 @@ final class ImportContext: Sendable {
     let target: Mutex<Layout>
     /// The target has evicted a key since the import began.
     let isEvicting = Atomic(false)
+    /// It had not by then.
+    let unevictedAt = Mutex(Instant.past)
+    /// Changed only while no copier runs.
+    let deadlineRule = Mutex(DeadlineRule.asTheyAre)
+    let postponed = PostponedDeadlines()
+    let listings = MemcachedListings()
     let hasFunctionChange = Atomic(true)
     let copiesUnderWay = Atomic(0)
     /// For the operator. The `Importer` takes them several times a second.
@@ -47,17 +53,23 @@ final class CopierPanel: Sendable {
         var expiredCount = 0
         /// Of memcached's keys, those that the target had already.
         var keptCount = 0
+        /// Those that memcached's text protocol cannot ask for.
+        var unreadableCount = 0
         var writeCount = 0
         /// Writes and keys of databases that were not asked for.
         var otherDatabaseCount = 0
         var hasCopy = false
         /// The target has all of the source's stream up to here.
         var position: (history: String, offset: Int)?
+        /// That holds although the target has evicted keys.
+        var knowsOfEvictions = false
         /// Deletions do not count: a source that nobody writes to still expires keys.
         var lastWriteAt = Instant.past
         /// Copies since the `Importer` last saw it catch up.
         var copyCount = 0
         var failure: String?
+        /// The failure is that the target is full.
+        var lacksMemory = false
         var hasEnded = false
     }
 
@@ -109,7 +121,9 @@ class Copier {
         do {
             while try !attempt() { try pause(until: SystemClock.monotonic.advanced(byMillis: 300)) }
         } catch {
-            if !(error is Stopped) { update { $0.failure = "\(error)" } }
+            if !(error is Stopped) {
+                update { ($0.failure, $0.lacksMemory) = ("\(error)", writer.lacksMemory) }
+            }
         }
         update { $0.hasEnded = true }
     }
@@ -173,9 +187,9 @@ class Copier {
         defer { writer.isRepairing = false }
         do {
             while !keys.isEmpty {
-                try reread(Array(keys.prefix(128)))
+                try reread(Array(keys.prefix(512)))
                 try writer.flush()
-                keys = keys.dropFirst(128)
+                keys = keys.dropFirst(512)
                 if !writer.doubts.isEmpty { throw LinkError(writer.problem) }
             }
         } catch let failure as LinkError {

@@ -1,144 +1,55 @@
 import Backup
-import Memcached
+import Reactor
+import Synchronization
 import Wire
 
-/// A connection to a memcached server.
-final class MemcachedLink {
-    struct Item: Equatable {
-        var value: [UInt8]
-        var flags: String
-        /// -1 for none.
-        var ttlSeconds: Int
+/// The keys that several servers of a pool hold. After the pool has changed, all but one of those values are leftovers that no client
+/// reaches, and only the clients' hash function says which. Shared by the copiers; it takes about 16 bytes for each key.
+final class MemcachedListings: Sendable {
+    private struct State {
+        var (seen, repeated, conflicting) = (Set<Int>(), Set<Int>(), Set<Int>())
+        var serverCount = 0
     }
 
-    private let pipe: Pipe
-    private let idle: Pipe.Idle
+    private let state = Mutex(State())
 
-    init(to server: Endpoint, timeoutSeconds: Int, idle: @escaping Pipe.Idle) throws {
-        (pipe, self.idle) = (
-            try Pipe(to: server.address, of: server, speaksRESP: false, timeoutSeconds: timeoutSeconds), idle
-        )
-        if let password = server.password {
-            let login = "\(server.user ?? "default") \(password)"
-            // Without a login to check, the server would store this `set`.
-            if try ask("mn").hasPrefix("CLIENT_ERROR"),
-                try ask("set login 0 0 \(login.utf8.count)\r\n\(login)") != "STORED"
-            {
-                throw ImportError("\(server.address): authentication failed")
-            }
+    /// How many servers have been listed.
+    var serverCount: Int { state.withLock(\.serverCount) }
+    var conflictCount: Int { state.withLock(\.conflicting.count) }
+
+    func add(_ listing: Spool) throws {
+        var own = Set<Int>()
+        try MemcachedLink.readKeys(of: listing) { keys in
+            own.formUnion(keys.lazy.map(\.hashValue))
+            return true
         }
-        let answer = try ask("mn")
-        guard answer == "MN" else {
-            throw ImportError(
-                answer.hasPrefix("CLIENT_ERROR")
-                    ? "\(server.address): a login is required; pass --from-user and --from-password"
-                    : "\(server.address) answered \(answer.prefix(100)); the import needs memcached 1.6 or later, with its text protocol"
-            )
+        state.withLock { [own] state in
+            for hash in own where !state.seen.insert(hash).inserted { state.repeated.insert(hash) }
+            state.serverCount += 1
         }
     }
 
-    private func ask(_ request: String) throws -> String {
-        try pipe.send(Array("\(request)\r\n".utf8))
-        return try pipe.line(idle)
-    }
-
-    func statistics() throws -> [String: Int] {
-        var (fields, line) = ([String: Int](), try ask("stats"))
-        while case let words = line.split(separator: " "), words.count >= 3, words[0] == "STAT" {
-            fields[String(words[1])] = Int(words[2])
-            line = try pipe.line(idle)
-        }
-        guard line == "END" else { throw ImportError("\(pipe.address) refused stats: \(line)") }
-        return fields
-    }
-
-    /// Shows all keys to `body`, some hundred at a time, until it returns false.
-    func listKeys(_ body: ([[UInt8]]) throws -> Bool) throws {
-        let spool = try spoolListing()
-        var rest: [UInt8] = []
-        while case let bytes = try spool.read(), !bytes.isEmpty {
-            var lines = (rest + bytes).split(separator: 10, omittingEmptySubsequences: false)
-            rest = Array(lines.removeLast())
-            let keys = lines.filter { $0.starts(with: "key=".utf8) }.map {
-                Self.percentDecoded($0.dropFirst(4).prefix { $0 != UInt8(ascii: " ") })
-            }
-            guard try body(keys) else { return }
+    func repeated(among keys: [[UInt8]]) -> [[UInt8]] {
+        state.withLock { state in
+            state.repeated.isEmpty ? [] : keys.filter { state.repeated.contains($0.hashValue) }
         }
     }
 
-    /// The listing is read as fast as it comes. While memcached cannot send it, it keeps a lock that its other clients wait for.
-    private func spoolListing() throws -> Spool {
-        let spool = try Spool()
-        // `all` walks the LRU lists, and misses keys that move between them. Older servers have nothing else.
-        var line = try ask("lru_crawler metadump hash")
-        if line.hasPrefix("BADCLASS") { line = try ask("lru_crawler metadump all") }
-        guard line.hasPrefix("key=") else {
-            if line == "END" { return spool }
-            let text = "\(pipe.address) does not list its keys: \(line.prefix(200))"
-            throw line.hasPrefix("BUSY") || line.contains("try again") ? LinkError(text) : ImportError(text)
-        }
-        var tail = Array("\(line)\n".utf8)
-        try spool.append(tail)
-        while true {
-            let bytes = pipe.input.copy(0..<pipe.input.count)
-            pipe.input.removeAll()
-            try spool.append(bytes)
-            tail = (tail + bytes.suffix(6)).suffix(6)
-            if tail.elementsEqual("\nEND\r\n".utf8) { return spool }
-            try pipe.fill(idle)
-        }
-    }
+    func noteConflict(of key: [UInt8]) { state.withLock { _ = $0.conflicting.insert(key.hashValue) } }
 
-    /// Shows each key with its item to `body`; nil if it is gone or invalidated. No key counts as used by that.
-    func fetch(_ keys: [[UInt8]], _ body: ([UInt8], Item?) throws -> Void) throws {
-        for key in keys {
-            let isPlain = key.allSatisfy { $0 > 32 && $0 != 127 }
-            pipe.output.buffer.append("mg " as StaticString)
-            if isPlain {
-                pipe.output.buffer.append(key)
-            } else {
-                Base64.encode(key.span.raw, into: &pipe.output.buffer)
-            }
-            pipe.output.buffer.append(Array((isPlain ? " v f t u\r\n" : " b v f t u\r\n").utf8))
+    /// The items of keys on some servers.
+    static func items(of keys: [[UInt8]], on links: [MemcachedLink]) throws -> [[UInt8]: [MemcachedLink.Item]]
+    {
+        var items: [[UInt8]: [MemcachedLink.Item]] = [:]
+        for link in links where !keys.isEmpty {
+            try link.fetch(keys) { key, item in if let item { items[key, default: []].append(item) } }
         }
-        try pipe.flush()
-        for key in keys {
-            let line = try pipe.line(idle)
-            let words = line.split(separator: " ")
-            guard line != "EN" else {
-                try body(key, nil)
-                continue
-            }
-            guard words.count >= 4, words[0] == "VA", let length = Int(words[1]), length >= 0,
-                let flags = words.first(where: { $0.first == "f" }),
-                let ttl = words.first(where: { $0.first == "t" }).flatMap({ Int($0.dropFirst()) })
-            else {
-                throw ImportError("\(pipe.address) answered \(line.prefix(200)) for the key \(key.shown)")
-            }
-            while pipe.input.count < length + 2 { try pipe.fill(idle) }
-            let value = pipe.input.copy(0..<length)
-            pipe.input.removePrefix(length + 2)
-            try body(
-                key,
-                words.contains("X") || ttl == 0
-                    ? nil : Item(value: value, flags: String(flags.dropFirst()), ttlSeconds: ttl))
-        }
+        return items
     }
+}
 
-    private static func percentDecoded(_ text: some Collection<UInt8>) -> [UInt8] {
-        var (rest, bytes) = (text[...], [UInt8]())
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%"),
-                let escaped = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16)
-            else {
-                bytes.append(byte)
-                continue
-            }
-            bytes.append(escaped)
-            rest = rest.dropFirst(2)
-        }
-        return bytes
-    }
+extension MemcachedLink.Item {
+    func agrees(with other: Self) -> Bool { value == other.value && flags == other.flags }
 }
 
 /// Copies one memcached server. It stores by `add`, so it overwrites nothing and can repeat whatever it likes.
@@ -148,6 +59,9 @@ final class MemcachedCopier: Copier {
 
     private let server: Endpoint
     private var values: MemcachedLink?
+    /// To the other servers of the pool.
+    private var others: [MemcachedLink]?
+    private var isListed = false
     private var goneCount = 0
     /// The server's process ID, and the Unix time at which it started.
     private var process: (id: Int, start: Int)?
@@ -175,9 +89,19 @@ final class MemcachedCopier: Copier {
 
     override func copy() throws {
         let (storedBefore, keptBefore) = (writer.storedCount, writer.keptCount)
-        try connect().listKeys { keys in
+        let listing = try connect().spoolListing()
+        if options.source.count > 1 {
+            if !isListed { try context.listings.add(listing) }
+            isListed = true
+            while context.listings.serverCount < options.source.count {
+                try pause(until: SystemClock.monotonic.advanced(byMillis: 20))
+            }
+        }
+        update { $0.unreadableCount = 0 }
+        try MemcachedLink.readKeys(of: listing) { keys in
             noteContact()
-            writer.doubts.formUnion(keys)
+            writer.doubts.formUnion(keys.filter(MemcachedLink.canName))
+            update { $0.unreadableCount += keys.count { !MemcachedLink.canName($0) } }
             try settle(wholly: true)
             // After a break, the listing begins again and finds what this copier has stored.
             let kept = max(0, writer.keptCount - keptBefore - storedBefore)
@@ -187,11 +111,31 @@ final class MemcachedCopier: Copier {
         update { $0.hasCopy = true }
     }
 
+    private func itemsElsewhere(of keys: [[UInt8]]) throws -> [[UInt8]: [MemcachedLink.Item]] {
+        guard !keys.isEmpty else { return [:] }
+        let links =
+            try others.take()
+            ?? options.source.filter { $0.address != server.address }.map {
+                try MemcachedLink(to: $0, timeoutSeconds: options.timeoutSeconds) { [unowned self] in
+                    try idle()
+                }
+            }
+        let items = try MemcachedListings.items(of: keys, on: links)
+        others = links
+        return items
+    }
+
     override func reread(_ keys: [[UInt8]]) throws {
         let link = try values.take() ?? connect()
+        let repeated = context.listings.repeated(among: keys)
+        let (isRepeated, elsewhere) = (Set(repeated), try itemsElsewhere(of: repeated))
         var byteCount = 0
         try link.fetch(keys) { key, item in
             guard let item else { return goneCount += 1 }
+            // If the other value is gone by now, a client may have deleted the one that it reaches.
+            guard !isRepeated.contains(key) || elsewhere[key]?.allSatisfy(item.agrees) == true else {
+                return context.listings.noteConflict(of: key)
+            }
             let ttl =
                 [item.ttlSeconds < 0 ? nil : item.ttlSeconds, options.ttlSecondsMax].compactMap { $0 }.min()
                 ?? 0

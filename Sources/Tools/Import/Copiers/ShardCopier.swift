@@ -58,7 +58,7 @@ class ShardCopier: Copier {
         let isCoronet = writer.layout.isCoronet
         let targets = KeyExport.Targets(
             owners: Array(repeating: 0, count: Slot.count), takePieces: isCoronet, readFieldTTLs: isCoronet)
-        return try KeyExport(to: targets, database: isForRepairs ? nil : options.database) {
+        let export = try KeyExport(to: targets, database: isForRepairs ? nil : options.database) {
             [unowned self] commands, _, _ in
             _ = try reader.read(commands.span.raw) { arguments, whole in
                 guard !arguments[0].spells("select"), isForRepairs || isCurrent(arguments[1], at: 0) else {
@@ -71,6 +71,20 @@ class ShardCopier: Copier {
                 }
             }
         }
+        export.keepsExpired = writer.rule != .asTheyAre
+        if writer.rule == .postponed {
+            export.mapDeadline = { [context] in try context.postponed.postpone($0) }
+        }
+        return export
+    }
+
+    /// Lends the export for single values, and sends what `body` has added.
+    func withRepairs(_ body: (KeyExport) throws -> Void) throws {
+        // After a failure it may hold values that are out of date by the next attempt.
+        let export = try repairs.take() ?? makeExport(isForRepairs: true)
+        try body(export)
+        try export.flush()
+        repairs = export
     }
 
     /// Whether the target has a key as the source had it before the write that ends at an offset.
@@ -80,33 +94,36 @@ class ShardCopier: Copier {
         return aheadUntil[name] ?? -1 < offset && !writer.doubts.contains(name)
     }
 
-    /// A follower reads each key in a transaction with ROLE, which tells the offset that the value has.
     override func reread(_ keys: [[UInt8]]) throws {
-        // After a failure it may hold values that are out of date by the next attempt.
-        let export = try repairs.take() ?? makeExport(isForRepairs: true)
-        let (step, timeCommand) = follows ? (5, "PEXPIRETIME") : (2, "PTTL")
-        try withPrimary { pipe in
-            for key in keys {
-                if follows { pipe.add(["MULTI"]) }
-                for command in ["DUMP", timeCommand] { pipe.add([command], key) }
-                if follows { for command in ["ROLE", "EXEC"] { pipe.add([command]) } }
-            }
-            var (left, replies) = (keys[...], [Reply]())
-            let address = pipe.address
-            try pipe.exchange(keys.count * step, { try waitForSource(at: address) }) { reply in
-                replies.append(reply)
-                guard replies.count == step else { return }
-                var answers = exchange(&replies, with: [])
-                if case .array(let results)? = answers.last, follows { answers = results }
-                if let refusal = answers.first(where: { if case .error = $0 { true } else { false } }) {
-                    throw Pipe.failure(
-                        refusal.text, of: "DUMP of \(left[left.startIndex].shown)", on: address)
+        try withRepairs { export in
+            try withPrimary { pipe in
+                for group in try pipe.groups(of: keys, { try waitForSource(at: pipe.address) }) {
+                    try read(group, from: pipe, into: export)
                 }
-                try write(left.removeFirst(), answers, export, from: address)
             }
         }
-        try export.flush()
-        repairs = export
+    }
+
+    /// A follower reads each key in a transaction with ROLE, which tells the offset that the value has.
+    private func read(_ keys: ArraySlice<[UInt8]>, from pipe: Pipe, into export: KeyExport) throws {
+        let (step, timeCommand) = follows ? (5, "PEXPIRETIME") : (2, "PTTL")
+        for key in keys {
+            if follows { pipe.add(["MULTI"]) }
+            for command in ["DUMP", timeCommand] { pipe.add([command], key) }
+            if follows { for command in ["ROLE", "EXEC"] { pipe.add([command]) } }
+        }
+        var (left, replies) = (keys, [Reply]())
+        let address = pipe.address
+        try pipe.exchange(keys.count * step, { try waitForSource(at: address) }) { reply in
+            replies.append(reply)
+            guard replies.count == step else { return }
+            var answers = exchange(&replies, with: [])
+            if case .array(let results)? = answers.last, follows { answers = results }
+            if let refusal = answers.first(where: { if case .error = $0 { true } else { false } }) {
+                throw Pipe.failure(refusal.text, of: "DUMP of \(left[left.startIndex].shown)", on: address)
+            }
+            try write(left.removeFirst(), answers, export, from: address)
+        }
     }
 
     /// For a connection that is silent.
@@ -179,12 +196,7 @@ class ShardCopier: Copier {
         do { after = try LayoutReader(options.target, knowing: layout).read() } catch {
             throw LinkError("\(error)")
         }
-        guard !after.isMoving,
-            after.shards.elementsEqual(
-                layout.shards, by: { $0.primary == $1.primary && $0.slots == $1.slots })
-        else {
-            throw LinkError("the target's slots have moved")
-        }
+        guard layout.hasOwners(of: after) else { throw LinkError("the target's slots have moved") }
     }
 }
 

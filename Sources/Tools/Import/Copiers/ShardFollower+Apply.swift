@@ -4,18 +4,15 @@ import Commands
 import Synchronization
 import Wire
 
-// What each command of the stream becomes on the target.
-//
-// A replica keeps a key until its primary deletes it, but the target expires keys by its own clock. So a key may be gone there when a
-// write comes that the source ran just before the deadline. That does no harm if the source expires the key too, since its deletion
-// follows. Where the write gives the key a longer life, or moves its value to another key, the target is asked first whether it still has
-// the key. If not, the key is read from the source again.
+// What each command of the stream becomes on the target. That expires nothing by itself (see `DeadlineRule`), so it can repeat a command as
+// a replica does, unless it has evicted a key.
 extension ShardFollower {
     /// - Parameter end: the offset behind the command.
     func apply(_ arguments: Arguments, _ whole: RawSpan, endingAt end: Int) throws {
         switch RepeatedCommand(arguments) {
         case .write(let command):
             writeCount += 1
+            guard try concernsCopy(command, arguments) else { return otherDatabaseCount += 1 }
             if command != .del && command != .unlink && command != .hdel || awaitsDeletions {
                 hasSeenWrite = true
             }
@@ -28,6 +25,8 @@ extension ShardFollower {
         case .other(.ping), .other(.multi), .other(.exec), .other(.publish), .other(.spublish),
             .withoutEffect:
             break
+        case .notUnderstood where options.database != nil && streamDatabase != database:
+            otherDatabaseCount += 1
         case .other, .notUnderstood:
             let kind = RepeatedCommand.unsupportedData(of: arguments[0])
             throw refusal(
@@ -42,34 +41,47 @@ extension ShardFollower {
         )
     }
 
-    /// False for a write to keys of the database that is copied.
+    /// The databases that a write changes; nil for all.
+    private func databases(changedBy command: CommandID, _ arguments: Arguments) -> [Int]? {
+        func number(at index: Int) -> Int { Int(arguments[index].text) ?? 0 }
+        switch command {
+        case .function, .flushall, .trimslots: return nil
+        case .swapdb: return [number(at: 1), number(at: 2)]
+        case .move: return [streamDatabase, number(at: 2)]
+        case .copy:
+            let option = stride(from: 3, to: arguments.count - 1, by: 1).last { arguments[$0].spells("db") }
+            return [option.map { number(at: $0 + 1) } ?? streamDatabase]
+        default: return [streamDatabase]
+        }
+    }
+
+    /// Whether a write changes the database that is copied. Throws if it fills another one that was not meant to be left out.
+    private func concernsCopy(_ command: CommandID, _ arguments: Arguments) throws -> Bool {
+        guard let changed = databases(changedBy: command, arguments) else { return true }
+        guard options.database != nil || command == .flushdb || changed.allSatisfy({ $0 == database }) else {
+            throw refusal(
+                of: arguments,
+                "it uses another database than 0; --database copies one database and leaves out the others")
+        }
+        return changed.contains(database)
+    }
+
+    /// False for a write that the target can repeat on its keys.
     private func applyToDatabases(_ command: CommandID, _ arguments: Arguments) throws -> Bool {
-        let crossesDatabases =
-            command == .move || command == .swapdb
-            || command == .copy && (3..<arguments.count).contains { arguments[$0].spells("db") }
         if command == .function {
             context.hasFunctionChange.store(true, ordering: .relaxed)
-        } else if command == .flushall || command == .flushdb && streamDatabase == database {
+        } else if command == .flushall || command == .flushdb {
             do { try purge() } catch let failure as LinkError {
                 throw CopyAgain(reason: "the source was flushed, and \(failure)")
             }
         } else if command == .trimslots {
             throw CopyAgain(reason: "a shard of the source has dropped slots")
+        } else if command == .swapdb {
+            throw CopyAgain(reason: "the source has run SWAPDB")
         } else if command == .tagApply, let request = TagRequest(command, arguments) {
             try invalidate(request, arguments)
-        } else if crossesDatabases || streamDatabase != database {
-            guard options.database != nil || command == .flushdb else {
-                throw refusal(
-                    of: arguments,
-                    "it uses another database than 0; --database copies one database and leaves out the others"
-                )
-            }
-            if command == .swapdb { throw CopyAgain(reason: "the source has run SWAPDB") }
-            if crossesDatabases {
-                writer.doubts.insert(arguments[command == .copy ? 2 : 1].copied())
-            } else {
-                otherDatabaseCount += 1
-            }
+        } else if command == .move || streamDatabase != database {
+            writer.doubts.insert(arguments[command == .copy ? 2 : 1].copied())
         } else {
             return false
         }
@@ -117,37 +129,75 @@ extension ShardFollower {
         }
         // The shard is importing that slot. It is copied when the shard owns it.
         guard isOwn[slot], isEachCurrent || keys.count > 1 else { return }
-        // Only Coronet reads the TTLs of hash fields from Coronet's payloads.
-        let isPayload =
-            command == .restorePiece
-            || (command == .restore || command == .restoreAsking) && !writer.layout.isCoronet
-        guard isEachCurrent, keys.count == 1 || command.movesFromFirstKey, !isPayload else {
-            for key in keys { writer.doubts.insert(arguments[key].copied()) }
+        let (written, read) = command.divide(keys, of: arguments)
+        guard isEachCurrent, command != .restorePiece, !command.readsUndeclaredKeys(arguments) else {
+            for key in written where aheadUntil[arguments[key].copied()] ?? -1 < end {
+                writer.doubts.insert(arguments[key].copied())
+            }
             return
         }
-        let isEvicting = context.isEvicting.load(ordering: .relaxed) && !command.replacesValue
-        if command.setsDeadline && !hasPassed(command, arguments) || keys.count > 1 || isEvicting,
-            let first = keys.first(where: { _ in true })
+        // Only Coronet reads the TTLs of hash fields from Coronet's payloads.
+        if command == .restore || command == .restoreAsking,
+            !writer.layout.isCoronet || writer.rule == .postponed
         {
-            try writer.add(
-                keys: keys, of: arguments, slot: slot, expecting: command.setsDeadline ? .deadline : .key
-            ) {
-                $0.array(2)
-                $0.bulk("PEXPIRETIME")
-                $0.bulk(arguments[first])
-            }
+            return try restore(arguments)
         }
-        let expectation: TargetWriter.Expectation =
-            command == .hpexpireat || command == .hpersist ? .fields : .success
-        try writer.add(keys: keys, of: arguments, slot: slot, expecting: expectation) {
-            $0.buffer.append(whole)
+        let needed =
+            writer.rule == .postponed && mayEvict ? command.keysBuiltOn(written, read, of: arguments) : []
+        if !needed.isEmpty, !knowsOfEvictions {
+            for key in written { uncheckedKeys.insert(arguments[key].copied()) }
+        }
+        let checks = knowsOfEvictions && !needed.isEmpty
+        let deadline = try postponedDeadline(of: command, arguments)
+        try writer.add(
+            keys: written, reading: read, of: arguments, slot: slot,
+            expecting: checks ? .existed(needed.count) : .success
+        ) { out in
+            // A server evicts between two commands, but not within a transaction.
+            if checks {
+                out.buffer.append("*1\r\n$5\r\nMULTI\r\n" as StaticString)
+                out.array(1 + needed.count)
+                out.bulk("EXISTS")
+                for key in needed { out.bulk(arguments[key]) }
+            }
+            if command == .copy {
+                // Its DB option has the source's number.
+                let replaces = (3..<arguments.count).contains { arguments[$0].spells("replace") }
+                out.array(replaces ? 4 : 3)
+                for index in 0..<3 { out.bulk(arguments[index]) }
+                if replaces { out.bulk("REPLACE") }
+            } else if let (place, time) = deadline {
+                out.array(arguments.count)
+                for index in 0..<arguments.count {
+                    if index == place { out.bulk(integer: time) } else { out.bulk(arguments[index]) }
+                }
+            } else {
+                out.buffer.append(whole)
+            }
+            if checks { out.buffer.append("*1\r\n$4\r\nEXEC\r\n" as StaticString) }
         }
     }
 
-    /// Whether a command sets a deadline that is over. It then deletes the key, whatever the target has.
-    private func hasPassed(_ command: CommandID, _ arguments: Arguments) -> Bool {
-        command == .pexpireat && arguments.count == 3
-            && Int64(arguments[2].text).map { $0 < KeyExport.nowMillis - 1000 } == true
+    private func postponedDeadline(of command: CommandID, _ arguments: Arguments) throws -> (
+        place: Int, time: Int64
+    )? {
+        guard writer.rule == .postponed, let place = command.placeOfDeadline(in: arguments),
+            let time = Decimal.parse(arguments[place])
+        else { return nil }
+        let isOfField = command == .hpexpireat || command == .hsetex || command == .hgetex
+        return (place, try context.postponed.postpone(time, mayBeOfField: isOfField))
+    }
+
+    /// RESTORE key ttl payload. A server passes it on with an absolute time.
+    private func restore(_ arguments: Arguments) throws {
+        let (key, time) = (arguments[1].copied(), Decimal.parse(arguments[2]) ?? 0)
+        do {
+            try withRepairs {
+                try $0.add(key, payload: arguments[3].copied(), expiry: time == 0 ? nil : time)
+            }
+        } catch let error as BackupError {
+            throw ImportError("the key \(key.shown) cannot be moved: \(error)")
+        }
     }
 
     /// One key of an MSET, DEL or UNLINK.
@@ -166,24 +216,33 @@ extension ShardFollower {
 }
 
 extension CommandID {
-    /// It takes from its first key alone. Other commands with several keys are replaced by their results, which costs the source about as
-    /// much as it has spent on them.
-    fileprivate var movesFromFirstKey: Bool {
+    /// It takes from its first key, and changes that too.
+    private var movesValues: Bool {
         switch self {
-        case .lmove, .rpoplpush, .blmove, .brpoplpush, .smove, .rename, .renamenx, .copy: true
+        case .lmove, .rpoplpush, .blmove, .brpoplpush, .smove, .rename, .renamenx: true
         default: false
         }
     }
 
-    /// It changes the deadline of a key that exists.
-    fileprivate var setsDeadline: Bool {
-        switch self {
-        case .pexpireat, .expireat, .pexpire, .expire, .persist, .getex: true
-        default: false
-        }
+    /// The places of the keys that a write changes, and of those that it only reads.
+    fileprivate func divide(_ keys: some Sequence<Int>, of arguments: Arguments) -> (
+        written: [Int], read: [Int]
+    ) {
+        let all = Array(keys)
+        guard all.count > 1, !movesValues, case let grown = Array(grownKeyIndices(in: arguments)),
+            !grown.isEmpty
+        else { return (all, []) }
+        return (grown, all.filter { !grown.contains($0) })
     }
 
-    fileprivate var replacesValue: Bool {
-        self == .set || self == .del || self == .unlink || self == .mset || self == .restore
+    /// The keys whose earlier values decide the result.
+    fileprivate func keysBuiltOn(_ written: [Int], _ read: [Int], of arguments: Arguments) -> [Int] {
+        switch self {
+        case .del, .unlink, .mset, .msetnx, .restore, .restoreAsking: []
+        case .set: (3..<arguments.count).contains { arguments[$0].spells("keepttl") } ? written : []
+        case .rename, .renamenx: [written[0]]
+        case .pfmerge: written + read
+        default: read.isEmpty ? written : read
+        }
     }
 }

@@ -22,7 +22,16 @@ final class ShardFollower: ShardCopier {
     /// The target cannot invalidate tags, so it has those writes only when the deletions of their keys have come.
     var awaitsDeletions = false
     var wantsAck = false
+    /// Set once the target has evicted a key. Then each write that builds on a value checks that the key is still there.
+    private(set) var knowsOfEvictions = false
+    /// Until then: the keys of such writes in the present batch, and in those after which the target has not been asked yet.
+    var uncheckedKeys: Set<[UInt8]> = []
+    private var earlierUncheckedKeys: [(keys: Set<[UInt8]>, sentAt: Instant)] = []
     private var link: Pipe?
+    /// The replica to connect to next, in place of the primary.
+    private var nextServer: NodeAddress?
+    /// When each replica of the source is next asked whether it can take the primary's place.
+    private var nextLooks: [NodeAddress: Instant] = [:]
     private var settledOffset = 0
     private var isStreaming = false
     private var nextSignOfLife = Instant.past
@@ -30,6 +39,7 @@ final class ShardFollower: ShardCopier {
     private var aheadKeysAtSweep = 0
 
     override var follows: Bool { true }
+    private(set) var mayEvict = true
 
     override func startOver() {
         super.startOver()
@@ -42,9 +52,17 @@ final class ShardFollower: ShardCopier {
         if SystemClock.monotonic >= nextSignOfLife { sendSignOfLife() }
     }
 
+    /// A Redis or Valkey primary counts whoever acknowledges its offset for WAIT, and hands over to it in a FAILOVER. But it also waits for
+    /// that before it shuts down.
+    private var hidesOffset: Bool {
+        guard let shard = context.source.withLock({ $0?.shard(with: slots) }) else { return true }
+        return !shard.isCoronet && link?.address == shard.primary
+            && shard.info["shutdown_in_milliseconds"] == nil
+    }
+
     private func sendSignOfLife() {
         (nextSignOfLife, wantsAck) = (SystemClock.monotonic.advanced(byMillis: 500), false)
-        let offset = "\(settledOffset)"
+        let offset = "\(hidesOffset ? 0 : settledOffset)"
         let text =
             isStreaming ? "*3\r\n$8\r\nREPLCONF\r\n$3\r\nACK\r\n$\(offset.utf8.count)\r\n\(offset)\r\n" : "\n"
         // The next read of the link reports its failure, at a point where the copier can resume.
@@ -52,12 +70,14 @@ final class ShardFollower: ShardCopier {
     }
 
     override func copy() throws {
-        defer { (link, isStreaming) = (nil, false) }
-        let pipe = try synchronize()
-        noteContact()
-        (isStreaming, attempts) = (true, 0)
-        sendSignOfLife()
-        try stream(from: pipe)
+        while true {
+            defer { (link, isStreaming) = (nil, false) }
+            let pipe = try synchronize()
+            noteContact()
+            (isStreaming, attempts) = (true, 0)
+            sendSignOfLife()
+            try stream(from: pipe)
+        }
     }
 
     /// Resumes the stream, or takes a new copy.
@@ -99,7 +119,7 @@ final class ShardFollower: ShardCopier {
     private func connect() throws -> Pipe {
         let shard = try currentShard()
         let servers = shard.replicas + [shard.primary]
-        let address = servers[attempts % servers.count]
+        let address = nextServer.take() ?? servers[attempts % servers.count]
         attempts += 1
         let pipe = try Pipe(to: address, of: options.source[0], timeoutSeconds: options.timeoutSeconds)
         let wait = { [self] in try waitForSource(at: address) }
@@ -110,11 +130,37 @@ final class ShardFollower: ShardCopier {
             throw LinkError("\(address) does not follow \(shard.primary)")
         }
         // Valkey sends the TTLs of hash fields only to that version. Servers that do not know an option refuse it, and go on.
-        for option in [["listening-port", "0"], ["version", "9.0.0"], ["capa", "eof", "capa", "psync2"]] {
+        // Sentinel would keep port 0 as a replica that is down, and ignores -1.
+        let isWatched = try address == shard.primary && pipe.isWatchedBySentinel(shard, wait)
+        let capabilities = ["capa", "eof", "capa", "psync2", "capa", "import"]
+        for option in [["listening-port", isWatched ? "-1" : "0"], ["version", "9.0.0"], capabilities] {
             pipe.add(["REPLCONF"] + option)
         }
         try pipe.exchange(3, wait) { _ in }
         return pipe
+    }
+
+    /// A replica that can go on with the stream, for a follower that is connected to the primary.
+    private func replicaToReturnTo(from server: NodeAddress) throws -> NodeAddress? {
+        let (shard, now) = (try currentShard(), SystemClock.monotonic)
+        guard server == shard.primary, let (history, offset) = position else { return nil }
+        return shard.replicas.first { replica in
+            guard now >= nextLooks[replica] ?? .past else { return false }
+            // One that cannot be reached from here would hold up the stream at each look.
+            nextLooks[replica] = now.advanced(byMillis: 600_000)
+            guard
+                let text = try? options.source[0].makeClient(timeoutSeconds: 1).run(
+                    ["INFO", "replication"], on: replica)
+            else { return false }
+            nextLooks[replica] = now.advanced(byMillis: 1000)
+            let fields = infoFields(of: text)
+            guard fields["master_replid"] == history, fields["master_link_status"] == "up",
+                let first = Int(fields["repl_backlog_first_byte_offset"] ?? ""),
+                let last = Int(fields["master_repl_offset"] ?? ""),
+                let size = Int(fields["repl_backlog_size"] ?? "")
+            else { return false }
+            return first > 0 && first <= offset + 1 && offset <= last && last - offset <= size / 2
+        }
     }
 
     private func takeSnapshot(from pipe: Pipe) throws {
@@ -159,9 +205,10 @@ final class ShardFollower: ShardCopier {
         return payload
     }
 
+    /// Returns when it should go on with `nextServer`.
     private func stream(from pipe: Pipe) throws {
         var reader = CommandReader()
-        var silentSeconds = 0
+        var (silentSeconds, nextReview) = (0, Instant.past)
         while true {
             let used = try pipe.input.withBytes { bytes in
                 try reader.read(bytes) { arguments, whole in
@@ -171,8 +218,14 @@ final class ShardFollower: ShardCopier {
                 }
             }
             pipe.input.removePrefix(used)
+            try followEvictions()
             try publish(isSettled: try settle())
             if wantsAck { sendSignOfLife() }
+            if SystemClock.monotonic >= nextReview {
+                nextReview = SystemClock.monotonic.advanced(byMillis: 500)
+                nextServer = try replicaToReturnTo(from: pipe.address)
+                if nextServer != nil { return }
+            }
             let count = try pipe.poll(idle)
             try pace(byteCount: count)
             // A replica that has lost its primary is silent, and so is an idle shard between its pings.
@@ -184,13 +237,28 @@ final class ShardFollower: ShardCopier {
         }
     }
 
+    /// The target's first eviction is noticed late. A write in between may have made a key anew, so those keys are read again.
+    private func followEvictions() throws {
+        guard !knowsOfEvictions else { return }
+        try writer.flush()
+        mayEvict = context.target.withLock { $0.mayEvict }
+        if !uncheckedKeys.isEmpty {
+            earlierUncheckedKeys.append((exchange(&uncheckedKeys, with: []), SystemClock.monotonic))
+        }
+        let safeUntil = context.unevictedAt.withLock { $0 }
+        earlierUncheckedKeys.removeFirst(earlierUncheckedKeys.prefix { $0.sentAt < safeUntil }.count)
+        guard context.isEvicting.load(ordering: .relaxed) else { return }
+        for (keys, _) in exchange(&earlierUncheckedKeys, with: []) { writer.doubts.formUnion(keys) }
+        (knowsOfEvictions, mayEvict) = (true, true)
+    }
+
     private func publish(isSettled: Bool) throws {
         guard let position else { return }
         if isSettled { settledOffset = position.offset }
         let hasWritten = exchange(&hasSeenWrite, with: false)
         update {
             ($0.writeCount, $0.otherDatabaseCount) = (writeCount, otherDatabaseCount)
-            if isSettled { $0.position = position }
+            if isSettled { ($0.position, $0.knowsOfEvictions) = (position, knowsOfEvictions) }
             if hasWritten { $0.lastWriteAt = SystemClock.monotonic }
         }
         guard aheadUntil.count > 2 * aheadKeysAtSweep || aheadUntil.count < 1000 else { return }

@@ -2,7 +2,7 @@ import Glibc
 import Reactor
 import Service
 
-/// A temporary file without a name, written once and then read once.
+/// A temporary file without a name, written once and then read.
 final class Spool {
     private let directory = ServiceManager.environment("TMPDIR") ?? "/tmp"
     private let file: Int32
@@ -25,6 +25,8 @@ final class Spool {
             rest = rest.dropFirst(max(0, count))
         }
     }
+
+    func rewind() { readCount = 0 }
 
     /// The next bytes; none at the end.
     func read() throws -> [UInt8] {

@@ -8,10 +8,10 @@ final class TargetWriter {
     enum Expectation {
         /// Neither an error nor null: the source has passed the command on because it changed something.
         case success
-        /// To PEXPIRETIME.
-        case key, deadline
-        /// No field is missing.
-        case fields
+        /// To MULTI, or to a command that it queues.
+        case queued
+        /// To the EXEC of an EXISTS and a write: so many keys were there, and the write is a success.
+        case existed(Int)
         /// To Memcached's `add`.
         case storedOrKept
     }
@@ -19,8 +19,16 @@ final class TargetWriter {
     /// The commands for one primary.
     private final class Queue {
         var commands = ReplyWriter()
-        /// `keys` are places in `keyEnds`.
-        var sent: [(expectation: Expectation, keys: Range<Int>)] = []
+        var sent: [Sent] = []
+    }
+
+    /// Its keys are places in `keyEnds`: those that it writes, and behind them those that it only reads.
+    private struct Sent {
+        let expectation: Expectation
+        let keys: Range<Int>
+        var readCount = 0
+
+        var written: Range<Int> { keys.dropLast(readCount) }
     }
 
     /// A batch is sent when it has so many bytes.
@@ -32,10 +40,12 @@ final class TargetWriter {
     var isRepairing = false
     var idle: Pipe.Idle = {}
     private(set) var problem = ""
+    private(set) var lacksMemory = false
     private(set) var storedCount = 0
     private(set) var keptCount = 0
     private(set) var layout: Layout
 
+    let rule: DeadlineRule
     private let context: ImportContext
     private var pipes: [NodeAddress: Pipe] = [:]
     private var queues: [Queue] = []
@@ -44,26 +54,30 @@ final class TargetWriter {
     private var byteCount = 0
 
     init(_ context: ImportContext) {
-        self.context = context
+        (self.context, rule) = (context, context.deadlineRule.withLock { $0 })
         layout = context.target.withLock { $0 }
     }
 
     /// Adds a command that `write` encodes. Its keys have one owner.
     func add(
-        keys: some Sequence<Int>, of arguments: Arguments, slot: Int,
+        keys: some Sequence<Int>, reading others: [Int] = [], of arguments: Arguments, slot: Int,
         expecting expectation: Expectation = .success,
         _ write: (inout ReplyWriter) -> Void
     ) throws {
         let first = keyEnds.count
         for index in keys { keep(arguments[index]) }
-        try add(keys: first..<keyEnds.count, slot: slot, expectation, write)
+        for index in others { keep(arguments[index]) }
+        try add(
+            Sent(expectation: expectation, keys: first..<keyEnds.count, readCount: others.count), slot: slot,
+            write)
     }
 
     func add(
         key: [UInt8], expecting expectation: Expectation = .success, _ write: (inout ReplyWriter) -> Void
     ) throws {
         keep(key.span.raw)
-        try add(keys: keyEnds.count - 1..<keyEnds.count, slot: key.slot, expectation, write)
+        try add(
+            Sent(expectation: expectation, keys: keyEnds.count - 1..<keyEnds.count), slot: key.slot, write)
     }
 
     private func keep(_ key: RawSpan) {
@@ -71,9 +85,7 @@ final class TargetWriter {
         keyEnds.append(keyBytes.count)
     }
 
-    private func add(
-        keys: Range<Int>, slot: Int, _ expectation: Expectation, _ write: (inout ReplyWriter) -> Void
-    ) throws {
+    private func add(_ sent: Sent, slot: Int, _ write: (inout ReplyWriter) -> Void) throws {
         if queues.isEmpty {
             layout = context.target.withLock { $0 }
             queues = layout.shards.map { _ in Queue() }
@@ -81,15 +93,25 @@ final class TargetWriter {
         let queue = queues[layout.owners[slot]]
         let before = queue.commands.buffer.count
         write(&queue.commands)
-        queue.sent.append((expectation, keys))
+        if case .existed = sent.expectation {
+            queue.sent += repeatElement(
+                Sent(expectation: .queued, keys: sent.keys, readCount: sent.readCount), count: 3)
+        }
+        queue.sent.append(sent)
         byteCount += queue.commands.buffer.count - before
         if byteCount >= Self.batchBytes { try flush() }
     }
 
     func pipe(to node: NodeAddress) throws -> Pipe {
-        let pipe =
-            try pipes[node]
-            ?? Pipe(to: node, of: context.options.target, timeoutSeconds: context.options.timeoutSeconds)
+        if let known = pipes[node] { return known }
+        let pipe = try Pipe(toTarget: node, context.options, idle)
+        if rule == .importMode {
+            // The `Importer` learns of a mode that has ended, and copies again.
+            do { try pipe.run(["CLIENT", "IMPORT-SOURCE", "ON"], nil, idle) } catch let refusal as ImportError
+            {
+                throw LinkError(refusal.description)
+            }
+        }
         pipes[node] = pipe
         return pipe
     }
@@ -138,12 +160,13 @@ final class TargetWriter {
         let node = pipe.address
         do {
             try pipe.read(left.count, wait) { reply in
-                let (expectation, keys) = left.removeFirst()
+                let sent = left.removeFirst()
+                let keys = sent.keys
                 // A command with several keys passes a doubt on.
                 let usesDoubt =
                     keys.count > 1 && !doubts.isEmpty && keys.contains { doubts.contains(key($0)) }
-                if try !meets(reply, expectation, keys, from: node) || usesDoubt {
-                    doubts.formUnion(keys.map(key))
+                if try !meets(reply, sent.expectation, keys, from: node) || usesDoubt {
+                    doubts.formUnion(sent.written.map(key))
                 }
             }
         } catch let failure as LinkError {
@@ -155,12 +178,9 @@ final class TargetWriter {
         keyBytes.copy(keyEnds[place - 1]..<keyEnds[place])
     }
 
-    private func lose(
-        _ sent: ArraySlice<(expectation: Expectation, keys: Range<Int>)>, on node: NodeAddress,
-        _ failure: LinkError
-    ) {
+    private func lose(_ sent: ArraySlice<Sent>, on node: NodeAddress, _ failure: LinkError) {
         (pipes[node], problem) = (nil, failure.description)
-        for (_, keys) in sent { doubts.formUnion(keys.map(key)) }
+        for one in sent { doubts.formUnion(one.written.map(key)) }
     }
 
     private func meets(
@@ -169,8 +189,8 @@ final class TargetWriter {
         if reply.byte(at: 0) == UInt8(ascii: "-") {
             let (error, name) = (reply.extracting(1..<reply.byteCount - 2).text, key(keys.lowerBound))
             problem = "\(node) refused the key \(name.shown): \(error)"
-            let isFinal =
-                isRepairing && !doubts.contains(name) || error.hasPrefix("OOM") || error.hasPrefix("NOPERM")
+            lacksMemory = error.hasPrefix("OOM")
+            let isFinal = isRepairing && !doubts.contains(name) || lacksMemory || error.hasPrefix("NOPERM")
             if isFinal, !Pipe.isPassing(error) { throw ImportError(problem) }
             return false
         }
@@ -179,9 +199,11 @@ final class TargetWriter {
         case .success:
             return !isNegative || reply.byte(at: 0) == UInt8(ascii: ":")
                 || reply.byte(at: 0) == UInt8(ascii: "+")
-        case .key: return !isNegative || reply.byte(at: 2) == UInt8(ascii: "1")
-        case .deadline: return !isNegative
-        case .fields: return !reply.copied().contains(UInt8(ascii: "-"))
+        case .queued: return true
+        case .existed(let count):
+            guard case .array(let results)? = try? Reply(reply), results.count == 2 else { return false }
+            if case .error = results[1] { return false }
+            return results[0] == .integer(Int64(count)) && results[1] != .null
         case .storedOrKept:
             let text = reply.text.split(whereSeparator: \.isNewline).last ?? ""
             guard text == "STORED" || text == "NOT_STORED" else {

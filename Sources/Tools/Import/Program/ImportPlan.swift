@@ -22,7 +22,18 @@ package struct ImportPlan {
     /// The import cannot begin with any of these.
     package private(set) var problems: [String] = []
 
-    var targetKeyCount: Int { target.sum { $0.keyCount(in: 0) } }
+    /// Valkey's `import-mode` on the target; nil if it has none, or does not show it.
+    private(set) var isInImportMode: Bool?
+
+    var targetKeyCount: Int { target.sum { $0.keyCount(in: options.filledDatabase) } }
+    var fits: Bool { byteCount <= roomBytes ?? .max }
+    /// A target in import mode evicts nothing.
+    var triesImportMode: Bool {
+        method == .replication && (target.isCoronet || isInImportMode != nil) && (fits || !target.mayEvict)
+    }
+    package var mayPostponeDeadlines: Bool { method == .replication }
+    /// The import changes a directive of the target, which stays if it is killed.
+    package var needsGuard: Bool { triesImportMode && isInImportMode == false }
 
     package init(_ options: ImportOptions) throws {
         self.options = options
@@ -31,6 +42,9 @@ package struct ImportPlan {
             problems.append(
                 "\(options.target.address) is a replica; name its primary, or promote it with REPLICAOF NO ONE"
             )
+        }
+        if target.isCluster, options.filledDatabase != 0 {
+            problems.append("a cluster is filled in database 0 only")
         }
         if options.isFromMemcached { try surveyMemcached() } else { try surveyShards() }
         checkRoom()
@@ -56,6 +70,11 @@ package struct ImportPlan {
             )
         }
         if !target.isCoronet { problems.append("only Coronet can keep the flags of memcached's items") }
+        if targetKeyCount > 0 {
+            warnings.append(
+                "the target has keys already; a key that its clients have deleted, or that has expired there, comes back with memcached's value"
+            )
+        }
         if options.ttlSecondsMax == nil {
             warnings.append(
                 "what clients change in memcached after it is copied stays stale until it expires; --max-ttl bounds that"
@@ -82,7 +101,7 @@ package struct ImportPlan {
                 let text = "database \(other) has \(counted(shard.keyCount(in: other), "key"))"
                 if options.database == nil {
                     problems.append(
-                        "\(text), and the import fills only database 0; --database N copies one database and leaves out the others"
+                        "\(text), and the import copies only one; --database N copies one database and leaves out the others"
                     )
                 } else {
                     warnings.append("\(text), and is left out")
@@ -90,13 +109,60 @@ package struct ImportPlan {
             }
             if method == .replication { try choose(for: shard, reader.client) }
             try checkTypes(on: shard, database: database)
+            if method == .replication, shard.replicas.isEmpty {
+                try warnOfHarm(to: shard, isCluster: layout.isCluster)
+            }
         }
+        try surveyTarget()
         if let obstacle = Self.obstacle(toWriting: target, LayoutReader(options.target)) {
             problems.append(obstacle)
         }
         if targetKeyCount > 0, !options.replaces {
             problems.append(
                 "the target holds \(counted(targetKeyCount, "key")); --replace deletes them first")
+        }
+    }
+
+    private mutating func surveyTarget() throws {
+        if !target.isCoronet, method == .replication {
+            isInImportMode = try ImportModeKeeper.isConfigured(
+                at: target.shards[0].primary, options.target.makeClient())
+            if isInImportMode == true {
+                warnings.append(
+                    "the target is in import mode, and expires no key until you run CONFIG SET import-mode no"
+                )
+            }
+        }
+        // The two options have been exchanged, or the way back lacks one.
+        if let database = options.database, database != 0, options.targetDatabase == nil, options.replaces,
+            targetKeyCount > 0,
+            keyCount == 0 || target.shards.contains(where: { $0.keyCount(in: database) > 0 })
+        {
+            problems.append(
+                "--database \(database) names the source's database, so --replace would delete the target's database 0; "
+                    + "name the one to fill with --target-database")
+        }
+    }
+
+    /// What the import cannot keep from a primary that it reads from.
+    private mutating func warnOfHarm(to shard: Layout.Shard, isCluster: Bool) throws {
+        if !shard.isCoronet, shard.info["min_slaves_good_slaves"] != nil {
+            warnings.append("\(shard.primary) will count the import as a replica for min-replicas-to-write")
+        }
+        guard !isCluster else { return }
+        if !shard.isCoronet, options.follows {
+            warnings.append(
+                "\(shard.primary) has no replica; a FAILOVER there would wait for the import with writes paused, until FAILOVER ABORT"
+            )
+        }
+        let pipe = try Pipe(to: shard.primary, of: options.source[0], timeoutSeconds: 10)
+        guard try pipe.isWatchedBySentinel(shard, {}) else { return }
+        pipe.add(["REPLCONF", "listening-port", "-1"])
+        var isHidden = false
+        try pipe.exchange(1, {}) { isHidden = $0.text == "OK" }
+        if !isHidden {
+            warnings.append(
+                "Sentinel will list the import as a replica of \(shard.primary) until SENTINEL RESET")
         }
     }
 
@@ -169,7 +235,8 @@ package struct ImportPlan {
         let room = roomBytes.map { "room for about \(FixedText.size($0))" } ?? "no maxmemory"
         var steps =
             options.replaces && targetKeyCount > 0
-            ? ["Delete the target's \(counted(targetKeyCount, "key"))"] : []
+            ? ["Delete the target's \(counted(targetKeyCount, "key")) in database \(options.filledDatabase)"]
+            : []
         switch method {
         case .memcached:
             steps.append(
@@ -197,7 +264,7 @@ package struct ImportPlan {
             ("event", .text("plan")), ("method", .text(method.rawValue)), ("keys", .integer(keyCount)),
             ("bytes", .integer(byteCount)),
             ("target_keys", .integer(targetKeyCount)), ("room_bytes", roomBytes.map(JSON.integer) ?? .null),
-            ("fits", .flag(byteCount <= roomBytes ?? .max)), ("warnings", .texts(warnings)),
+            ("fits", .flag(fits)), ("warnings", .texts(warnings)),
             ("problems", .texts(problems)),
         ])
     }

@@ -5,67 +5,8 @@ import Reactor
 import Synchronization
 import Wire
 
-/// What an import tells the operator: a line, and the same for programs.
-package struct ImportEvent {
-    package let text: String
-    package let json: JSON
-    /// The next one replaces it.
-    package let isProgress: Bool
-
-    init(_ name: String, _ text: String, _ fields: [(String, JSON)] = []) {
-        (self.text, isProgress) = (text, name == "progress")
-        json = .members([("event", .text(name)), ("message", .text(text))] + fields)
-    }
-}
-
 /// Carries out a plan. Lives on the calling thread.
 package final class Importer {
-    /// A copier and its thread.
-    private final class Worker {
-        /// So many offsets are kept for a copier that is behind.
-        private static let marksMax = 4096
-
-        /// Empty for memcached.
-        let slots: [ClosedRange<Int>]
-        let panel = CopierPanel()
-        private var thread: PinnedThread?
-        /// Offsets that the source's primary has had and the target has not, oldest first.
-        private var marks: [(history: String, offset: Int, at: Instant)] = []
-        /// The target has all that the primary had then.
-        private(set) var completeAt: Instant?
-
-        init(slots: [ClosedRange<Int>], make: @escaping @Sendable (CopierPanel) -> Copier) throws {
-            self.slots = slots
-            let panel = panel
-            do { thread = try PinnedThread(name: "import") { make(panel).run() } } catch {
-                throw ImportError("cannot start a thread: \(error.description)")
-            }
-        }
-
-        var status: CopierPanel.Status { panel.status.withLock { $0 } }
-
-        func stop() {
-            panel.mustStop.store(true, ordering: .relaxed)
-            thread.take()?.join()
-        }
-
-        func review(_ shard: Layout.Shard, at time: Instant) {
-            marks.removeAll { $0.history != shard.history }
-            if marks.count == Self.marksMax { marks.removeLast() }
-            marks.append((shard.history, shard.number("master_repl_offset"), time))
-            guard let position = status.position, position.history == shard.history else {
-                return completeAt = nil
-            }
-            let reached = marks.prefix { $0.offset <= position.offset }
-            completeAt = reached.last?.at ?? completeAt
-            marks.removeFirst(reached.count)
-        }
-
-        func lagSeconds(at time: Instant) -> Double {
-            marks.first.map { Double(time.nanoseconds(since: $0.at)) / 1e9 } ?? 0
-        }
-    }
-
     private static let pollMicros: UInt32 = 200_000
     /// The source counts as quiet after this long without a write.
     private static let quietMillis: UInt64 = 1000
@@ -77,6 +18,8 @@ package final class Importer {
     private let source: LayoutReader
     private let target: LayoutReader
     private var history: TargetHistory
+    /// Set while the target is in import mode.
+    private var keeper: ImportModeKeeper?
     private var workers: [Worker] = []
     private var began = SystemClock.monotonic
     private var answeredAt = SystemClock.monotonic
@@ -101,10 +44,53 @@ package final class Importer {
 
     /// - Parameter isAskedToFinish: ends `--follow` once the source is quiet and the target has all of its writes.
     package func run(isAskedToFinish: () -> Bool) throws {
-        defer { stop(workers) }
+        do {
+            try copy(isAskedToFinish: isAskedToFinish)
+            try compareKeyCounts()
+        } catch {
+            // After the loss of the source, the target is the best copy that there is.
+            do { try letTargetExpire() } catch let second {
+                report(ImportEvent("note", "Warning: \(second)."))
+            }
+            throw error
+        }
+        if let obstacle = try letTargetExpire() {
+            throw ImportError("keys may lack writes or TTLs, because \(obstacle)")
+        }
+        conclude()
+    }
+
+    /// Stops the copiers, and ends the import mode or sets the deadlines. Returns why the mode may not have held.
+    @discardableResult
+    private func letTargetExpire() throws -> String? {
+        stop(workers, forgetting: false)
+        let obstacle = endImportMode()
+        try context.postponed.restore(on: target, options)
+        return obstacle
+    }
+
+    @discardableResult
+    private func endImportMode() -> String? {
+        guard let (obstacle, warnings) = keeper.take()?.end() else { return nil }
+        for warning in warnings { report(ImportEvent("note", warning)) }
+        return obstacle
+    }
+
+    /// Begins anew, without import mode.
+    private func postponeDeadlines(because reason: String) {
+        context.note("Copying again, because \(reason).")
+        stop(workers)
+        endImportMode()
+        context.deadlineRule.withLock { $0 = .postponed }
+        mustStartOver = true
+    }
+
+    private func copy(isAskedToFinish: () -> Bool) throws {
         // The question may have taken long.
         let layout = try target.read()
-        if !options.isFromMemcached, !options.replaces, layout.sum({ $0.keyCount(in: 0) }) > 0 {
+        if !options.isFromMemcached, !options.replaces,
+            layout.sum({ $0.keyCount(in: options.filledDatabase) }) > 0
+        {
             throw ImportError("the target holds keys now; --replace deletes them first")
         }
         if !options.isFromMemcached, let obstacle = ImportPlan.obstacle(toWriting: layout, target) {
@@ -112,6 +98,13 @@ package final class Importer {
         }
         history = TargetHistory(layout)
         context.target.withLock { $0 = layout }
+        if plan.triesImportMode {
+            keeper = try ImportModeKeeper(options.target, layout, leavesOn: plan.isInImportMode == true)
+        }
+        if plan.method == .replication {
+            let rule: DeadlineRule = keeper == nil ? .postponed : .importMode
+            context.deadlineRule.withLock { $0 = rule }
+        }
         try startAll(emptying: options.replaces)
         while true {
             usleep(Self.pollMicros)
@@ -123,21 +116,29 @@ package final class Importer {
                         "Finishing once the source is quiet and the target has all of its writes. Ctrl-C again aborts."
                     ))
             }
+            if keeper != nil, workers.contains(where: \.status.lacksMemory),
+                context.target.withLock({ $0.mayEvict })
+            {
+                postponeDeadlines(because: "the target is full, and evicts no key in import mode")
+            }
             let isSteady = try watchBothSides()
             for note in context.notes.withLock({ exchange(&$0, with: []) }) {
                 report(ImportEvent("note", note))
             }
-            if let failure = workers.lazy.compactMap(\.status.failure).first { throw ImportError(failure) }
-            if try showProgress(isSteady: isSteady) { return try conclude() }
+            let mayGoOn = keeper != nil && context.target.withLock { $0.mayEvict }
+            for status in workers.map(\.status) where !(status.lacksMemory && mayGoOn) {
+                if let failure = status.failure { throw ImportError(failure) }
+            }
+            if try showProgress(isSteady: isSteady) { return }
         }
     }
 
     // MARK: Copiers
 
-    private func stop(_ some: [Worker]) {
+    private func stop(_ some: [Worker], forgetting: Bool = true) {
         for worker in some { worker.panel.mustStop.store(true, ordering: .relaxed) }
         for worker in some { worker.stop() }
-        workers.removeAll { worker in some.contains { $0 === worker } }
+        if forgetting { workers.removeAll { worker in some.contains { $0 === worker } } }
     }
 
     private func startAll(emptying: Bool) throws {
@@ -151,7 +152,7 @@ package final class Importer {
         }
         // One flush is much faster than a scan for each shard's slots.
         for shard in context.target.withLock({ $0.shards }) where emptying {
-            try target.client.run(["FLUSHDB", "ASYNC"], on: shard.primary)
+            try Pipe(toTarget: shard.primary, options).run(["FLUSHDB", "ASYNC"], nil) {}
         }
         context.hasFunctionChange.store(true, ordering: .relaxed)
         try start(layout.shards, needsPurge: false)
@@ -207,10 +208,12 @@ package final class Importer {
             == layout.shards.map(\.slots)
         stop(workers.filter { layout.shard(with: $0.slots) == nil })
         for worker in workers {
-            if let shard = layout.shard(with: worker.slots) { worker.review(shard, at: time) }
+            if let shard = layout.shard(with: worker.slots) {
+                worker.review(shard, at: time, isEvicting: evictedCount > 0)
+            }
         }
         try review(openSlots: layout.openSlots, at: time)
-        guard wasSame, !layout.isMoving else { return false }
+        guard wasSame, !layout.isMoving, !mustStartOver else { return false }
         if case let missing = layout.shards.filter({ shard in !workers.contains { $0.slots == shard.slots } }),
             !missing.isEmpty
         {
@@ -242,13 +245,16 @@ package final class Importer {
     }
 
     private func watchTarget() throws -> Bool {
-        let layout = try target.read()
+        let (time, layout) = (SystemClock.monotonic, try target.read())
         let before = context.target.withLock { exchange(&$0, with: layout) }
         for shard in layout.shards {
             guard let old = before.shards.first(where: { $0.runID == shard.runID }) else { continue }
             evictedCount += max(0, shard.number("evicted_keys") - old.number("evicted_keys"))
         }
-        if evictedCount > 0 { context.isEvicting.store(true, ordering: .relaxed) }
+        // The copiers have yet to learn of it.
+        let isNews = evictedCount > 0 && !context.isEvicting.exchange(true, ordering: .relaxed)
+        if evictedCount == 0 { context.unevictedAt.withLock { $0 = time } }
+        if let obstacle = try keeper?.review(layout) { postponeDeadlines(because: obstacle) }
         // A server that does not answer is what the verdict is about.
         let verdict = history.judge(layout, at: SystemClock.monotonic) { try? target.info(of: $0) }
         if case .broken(let reason) = verdict {
@@ -256,7 +262,7 @@ package final class Importer {
             stop(workers)
             mustStartOver = true
         }
-        guard mustStartOver else { return verdict == .whole }
+        guard mustStartOver else { return verdict == .whole && !isNews }
         // A key that is on its way between two primaries could escape the flush.
         guard !layout.isMoving else { return false }
         stop(workers)
@@ -365,9 +371,12 @@ package final class Importer {
     private func compareKeyCounts() throws {
         guard options.follows, evictedCount == 0, let source = context.source.withLock({ $0 }) else { return }
         let (target, database) = (context.target.withLock { $0 }, options.database ?? 0)
-        let (theirs, ours) = (source.sum { $0.keyCount(in: database) }, target.sum { $0.keyCount(in: 0) })
+        let (theirs, ours) = (
+            source.sum { $0.keyCount(in: database) }, target.sum { $0.keyCount(in: options.filledDatabase) }
+        )
         let (lasting, kept) = (
-            source.sum { $0.lastingKeyCount(in: database) }, target.sum { $0.lastingKeyCount(in: 0) }
+            source.sum { $0.lastingKeyCount(in: database) },
+            target.sum { $0.lastingKeyCount(in: options.filledDatabase) }
         )
         // Deletions may go on, so the counts need not be of one moment.
         guard abs(kept - lasting) > lasting / 100 + 10 else { return }
@@ -376,8 +385,7 @@ package final class Importer {
         )
     }
 
-    private func conclude() throws {
-        try compareKeyCounts()
+    private func conclude() {
         var lines: [String] = []
         let layout = context.source.withLock { $0 }
         let offsets = workers.compactMap { worker in
@@ -398,6 +406,18 @@ package final class Importer {
                 "Warning: the target has evicted \(counted(evictedCount, "key")); raise maxmemory to keep all."
             )
         }
+        let (conflicts, unreadable) = (context.listings.conflictCount, total(\.unreadableCount))
+        if conflicts > 0 {
+            lines.append(
+                "Warning: the servers disagree about \(counted(conflicts, "key")), which were left out. So the pool has changed, and a key "
+                    + "that only one server has may be a leftover too; --max-ttl bounds how long it stays.")
+        }
+        if unreadable > 0 {
+            lines.append(
+                "Warning: memcached cannot be asked for \(counted(unreadable, "key")) with spaces and more than 186 bytes, which were left out."
+            )
+        }
+        if let wayBack = options.wayBack { lines.append("The way back: \(wayBack)") }
         let details = [
             (total(\.writeCount), total(\.writeCount) == 1 ? "write followed" : "writes followed"),
             (expired, "had expired"),
@@ -420,7 +440,8 @@ package final class Importer {
                     ("keys", .integer(keys)), ("writes", .integer(total(\.writeCount))),
                     ("expired", .integer(expired)), ("kept", .integer(kept)),
                     ("left_out", .integer(others)), ("evicted", .integer(evictedCount)),
-                    ("shards", .array(shards)),
+                    ("conflicting", .integer(conflicts)), ("unreadable", .integer(unreadable)),
+                    ("way_back", options.wayBack.map(JSON.text) ?? .null), ("shards", .array(shards)),
                 ]))
     }
 }

@@ -2,6 +2,7 @@ import Admin
 import Backup
 import ClusterAdmin
 import Configuration
+import Durability
 import Glibc
 import Wire
 
@@ -74,7 +75,7 @@ package final class Verifier {
         let pipe = try Pipe(
             to: node, of: isSource ? options.source[0] : options.target,
             timeoutSeconds: options.timeoutSeconds)
-        if isSource, let database = options.database, database != 0 {
+        if let database = isSource ? options.database : options.targetDatabase, database != 0 {
             try pipe.run(["SELECT", "\(database)"], nil) {}
         }
         pipes[node] = pipe
@@ -86,8 +87,15 @@ package final class Verifier {
         _ layout: Layout, isSource: Bool, about keys: [[UInt8]], _ commands: [[String]],
         _ body: ([UInt8], [Reply]) throws -> Void
     ) throws {
+        var batches: [(node: NodeAddress, keys: ArraySlice<[UInt8]>)] = []
         for (owner, own) in Dictionary(grouping: keys, by: { layout.owners[$0.slot] }) {
             let node = layout.shards[owner].primary
+            let groups =
+                try commands.contains(["DUMP"])
+                ? pipe(to: node, isSource: isSource).groups(of: own) {} : [own[...]]
+            batches += groups.map { (node, $0) }
+        }
+        for (node, own) in batches {
             let pipe = try pipe(to: node, isSource: isSource)
             for key in own {
                 for words in commands {
@@ -115,6 +123,7 @@ package final class Verifier {
     /// SCAN goes by hash, so its first pages are a fair sample.
     private func compareShards() throws {
         let source = try LayoutReader(options.source[0]).read()
+        try compareFunctions(with: source)
         for (layout, isSource) in [(source, true), (target, false)] {
             for shard in layout.shards {
                 var (cursor, left) = (
@@ -134,6 +143,22 @@ package final class Verifier {
                     }
                 }
             }
+        }
+    }
+
+    /// Every primary of the target needs all libraries. It may have more of its own.
+    private func compareFunctions(with source: Layout) throws {
+        let (theirs, ours) = (options.source[0].makeClient(), options.target.makeClient())
+        var libraries: [String: [UInt8]] = [:]
+        for shard in source.shards {
+            libraries.merge(try theirs.libraries(of: shard.primary) ?? [:]) { first, _ in first }
+        }
+        for shard in target.shards where !libraries.isEmpty {
+            let present = try ours.libraries(of: shard.primary) ?? [:]
+            let differences = libraries.filter { present[$0.key] != $0.value }.map {
+                "the function library \($0.key) \(present[$0.key] == nil ? "is missing" : "has other code") on \(shard.primary)"
+            }
+            note(differences.sorted(), among: 0)
         }
     }
 
@@ -176,11 +201,46 @@ package final class Verifier {
         return abs(first - second) <= Self.toleranceMillis ? nil : "has another TTL"
     }
 
-    /// Servers encode one value in different ways.
-    private func digest(of payload: [UInt8]) throws -> DataDigest {
+    /// Servers encode one value in different ways. The bytes are what the digest leaves out.
+    private func digest(of payload: [UInt8]) throws -> (DataDigest, [UInt8]) {
         var digest = DataDigest()
-        try scratch.inspect(payload) { digest.mixValue(of: $1, in: $0) }
-        return digest
+        var extra: [UInt8] = []
+        try scratch.inspect(payload) { shard, entry in
+            if shard.kind(of: entry) == .string,
+                let registers = Self.registers(of: shard.value(of: entry).copied())
+            {
+                return extra = registers
+            }
+            digest.mixValue(of: entry, in: shard)
+            guard shard.kind(of: entry) == .stream else { return }
+            let lastID = shard.view(of: entry).header.lastID
+            extra = Array("\(lastID.millis)-\(lastID.sequence)".utf8)
+        }
+        return (digest, extra)
+    }
+
+    /// The registers of a HyperLogLog; nil for another string. Its other bytes hold a cached count, or depend on its encoding.
+    private static func registers(of value: [UInt8]) -> [UInt8]? {
+        let count = 16384
+        guard value.count > 16, value.starts(with: "HYLL".utf8) else { return nil }
+        if value[4] == 0 {
+            guard value.count == 16 + count * 6 / 8 else { return nil }
+            return (0..<count).map { index in
+                let (byte, bit) = (16 + index * 6 / 8, index * 6 % 8)
+                let pair = Int(value[byte]) | Int(byte + 1 < value.count ? value[byte + 1] : 0) << 8
+                return UInt8(pair >> bit & 63)
+            }
+        }
+        var (registers, rest) = ([UInt8](), value[16...])
+        while let code = rest.popFirst(), registers.count < count {
+            if code & 0x80 != 0 {
+                registers += repeatElement(code >> 2 & 31 + 1, count: Int(code & 3) + 1)
+            } else {
+                let run = code & 0x40 == 0 ? Int(code) : Int(code & 63) << 8 | Int(rest.popFirst() ?? 0)
+                registers += repeatElement(0, count: run + 1)
+            }
+        }
+        return registers.count == count && rest.isEmpty ? registers : nil
     }
 
     // MARK: memcached
@@ -188,9 +248,17 @@ package final class Verifier {
     private func compare(memcached server: Endpoint) throws {
         let link = try MemcachedLink(to: server, timeoutSeconds: options.timeoutSeconds) {}
         var left = checksAll ? Int.max : Self.sampleKeys / options.source.count
-        try MemcachedLink(to: server, timeoutSeconds: options.timeoutSeconds) {}.listKeys { keys in
+        let others = try options.source.filter { $0.address != server.address }.map {
+            try MemcachedLink(to: $0, timeoutSeconds: options.timeoutSeconds) {}
+        }
+        try MemcachedLink.readKeys(of: link.spoolListing()) { keys in
             var (items, differences) = ([[UInt8]: MemcachedLink.Item](), [String]())
-            try link.fetch(keys) { items[$0] = $1 }
+            try link.fetch(keys.filter(MemcachedLink.canName)) { items[$0] = $1 }
+            // The import leaves out the keys about which the servers disagree.
+            for (key, elsewhere) in try MemcachedListings.items(of: Array(items.keys), on: others)
+            where !elsewhere.allSatisfy({ items[key]?.agrees(with: $0) == true }) {
+                items[key] = nil
+            }
             try ask(target, isSource: false, about: Array(items.keys), [["MCREAD", "mg", "f v u"]]) {
                 key, replies in
                 guard let item = items[key], item.ttlSeconds < 0 || item.ttlSeconds > 2 else { return }

@@ -9,11 +9,18 @@ package struct Endpoint: Sendable {
     let password: String?
     let tls: TLSSource?
 
+    /// What an error advises if the server wants a password; nil for the usual options.
+    package var passwordAdvice: String?
+
     package init(_ address: NodeAddress, user: String?, password: String?, tls: TLSSource?) {
         (self.address, self.user, self.password, self.tls) = (address, user, password, tls)
     }
 
-    func makeClient() -> AdminClient { AdminClient(user: user, password: password, tls: tls) }
+    func makeClient(timeoutSeconds: Int = 5) -> AdminClient {
+        let client = AdminClient(user: user, password: password, tls: tls, timeoutSeconds: timeoutSeconds)
+        if let passwordAdvice { client.passwordAdvice = passwordAdvice }
+        return client
+    }
 }
 
 /// A pipelined connection of one thread. Its errors are `LinkError`s that name the server, and it is not used after one.
@@ -22,6 +29,7 @@ final class Pipe {
     typealias Idle = () throws -> Void
 
     private static let pollsPerSecond = 20
+    private static let bytesInFlightMax = 256 << 10
 
     private static var replyLimits: ReplyParser.Limits {
         var limits = ReplyParser.Limits.default
@@ -44,6 +52,17 @@ final class Pipe {
         let client = speaksRESP ? side.makeClient() : AdminClient(password: nil, tls: side.tls)
         do { connection = try client.connect(to: address) } catch { throw LinkError("\(address): \(error)") }
         connection.allowSilence(seconds: timeoutSeconds, pollsPerSecond: Self.pollsPerSecond)
+    }
+
+    /// A connection to a server of the target, in the database that is filled.
+    convenience init(toTarget address: NodeAddress, _ options: ImportOptions, _ idle: Idle = {}) throws {
+        try self.init(to: address, of: options.target, timeoutSeconds: options.timeoutSeconds)
+        if options.filledDatabase != 0 { try run(["SELECT", "\(options.filledDatabase)"], nil, idle) }
+    }
+
+    func add(binary words: [[UInt8]]) {
+        output.array(words.count)
+        for word in words { output.bulk(word.span.raw) }
     }
 
     func add(_ words: [String], _ key: [UInt8]? = nil) {
@@ -151,6 +170,33 @@ final class Pipe {
             case .array(let keys) = items[1]
         else { throw ImportError("\(address): unexpected reply to SCAN") }
         return (keys.compactMap(\.bytes), items[0].text == "0" ? nil : items[0].text)
+    }
+
+    /// Whether a Sentinel subscribes to this primary. A user who may not ask gets true if anybody subscribes.
+    func isWatchedBySentinel(_ shard: Layout.Shard, _ idle: Idle) throws -> Bool {
+        guard shard.info["cluster_enabled"] != "1", shard.number("pubsub_channels") > 0 else { return false }
+        var isWatched = true
+        add(["PUBSUB", "NUMSUB", "__sentinel__:hello"])
+        try exchange(1, idle) { if case .array(let items) = $0 { isWatched = items.last != .integer(0) } }
+        return isWatched
+    }
+
+    /// Divides keys into groups whose values take about `bytesInFlightMax` or are one key. The replies that a server has not sent yet count
+    /// toward its `maxmemory`, so it would evict for a long pipeline of DUMPs.
+    func groups(of keys: [[UInt8]], _ idle: Idle) throws -> [ArraySlice<[UInt8]>] {
+        guard keys.count > 1 else { return [keys[...]] }
+        for key in keys { add(["MEMORY", "USAGE"], key) }
+        var (groups, start, end, bytes) = ([ArraySlice<[UInt8]>](), 0, 0, 0)
+        try exchange(keys.count, idle) { reply in
+            // A server that refuses the command gets a few keys at a time.
+            let size = reply == .null ? 0 : min(Int(reply.text) ?? Self.bytesInFlightMax / 8, 1 << 40)
+            if end > start, bytes + size > Self.bytesInFlightMax {
+                groups.append(keys[start..<end])
+                (start, bytes) = (end, 0)
+            }
+            (end, bytes) = (end + 1, bytes + size)
+        }
+        return groups + [keys[start...]]
     }
 
     /// Whether an error reply says that the command has not run, and may succeed later or elsewhere.

@@ -101,11 +101,14 @@ extension CommandTable {
         .summary("Says what the client understands: `redirect`, from a replica to its primary.", "O(1)")
         .arguments(.string("capability").multiple)
         subcommand(
-            .clientImportSource, "client|import-source", 3, [.noScript, .loading, .stale], .connection,
+            .clientImportSource, "client|import-source", -3, [.noScript, .loading, .stale], .connection,
             since: "8.1.0"
         )
-        .summary("Accepts OFF; ON needs an import mode, which Coronet does not have.", "O(1)")
-        .arguments(.oneOf("enabled", .word("ON"), .word("OFF")))
+        .summary(
+            "Lets this connection see expired keys in import mode. LEASE turns that mode on for a time.",
+            "O(1)"
+        )
+        .arguments(.oneOf("enabled", .word("ON"), .word("OFF"), .integer("milliseconds").after("LEASE")))
         subcommand(
             .clientPause, "client|pause", -3, [.admin, .noScript, .loading, .stale], .connection,
             since: "2.9.50"

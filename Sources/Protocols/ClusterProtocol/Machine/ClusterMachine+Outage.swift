@@ -1,0 +1,64 @@
+import Wire
+
+/// Why some slots are not served, as one member sees it.
+package struct SlotOutage: Equatable, Sendable {
+    package enum Cause: Equatable, Sendable {
+        case noMajority(reachable: Int, voters: Int)
+        case noOwner(slots: Int)
+        /// This primary has restarted, and compares its data with that of its replicas.
+        case restarted
+        /// It has lost its AOF, and this replica does not answer.
+        case awaitsReplica(id: String)
+        // In the other cases a primary has failed.
+        case noReplica
+        /// Nil if the wait has no end, or another member counts it.
+        case savedWrites(secondsLeft: Int64?)
+        case failoverIsOff
+        case neverSynced
+        case copyIsTooOld
+        case notElectedYet
+    }
+
+    package let cause: Cause
+    /// The addresses of the primary, and of its replica with the most data. Empty if the cause has none.
+    package var primary = ""
+    package var replica = ""
+}
+
+extension ClusterMachine {
+    /// The causes, at most one for each shard. Empty while all slots are served, and on a node that knows of no slots.
+    var outages: [SlotOutage] {
+        guard hasStarted, census.voters > 0, !isUp || census.coveredSlots < Slot.count else { return [] }
+        guard reachesMajority else {
+            return [SlotOutage(cause: .noMajority(reachable: census.reachableVoters, voters: census.voters))]
+        }
+        var all = peers.filter { $0.isVoter && $0.hasFailed }.map(outage)
+        if let recovery {
+            let missing = replicas(of: myself).first { recovery.hasWarned && $0.flags.isUnreachable }
+            all.append(SlotOutage(cause: missing.map { .awaitsReplica(id: "\($0.id)") } ?? .restarted))
+        }
+        let unowned = members.reduce(Slot.count) { $0 - $1.slots.count }
+        return unowned > 0 ? all + [SlotOutage(cause: .noOwner(slots: unowned))] : all
+    }
+
+    private func outage(of head: Member) -> SlotOutage {
+        func offset(of replica: Member) -> Int64 { replica === myself ? advertisedOffset : replica.offset }
+        func text(_ member: Member) -> String { "\(member.address.ip):\(member.address.port)" }
+        let live = replicas(of: head).filter { !$0.flags.isUnreachable }
+        let willing = live.filter { !$0.flags.has(.noFailover) }
+        guard let best = (willing.isEmpty ? live : willing).max(by: { offset(of: $0) < offset(of: $1) })
+        else { return SlotOutage(cause: .noReplica, primary: text(head)) }
+        let cause: SlotOutage.Cause
+        if willing.isEmpty {
+            cause = .failoverIsOff
+        } else if willing.allSatisfy({ isWithheld($0, under: head) }) {
+            let left = head.savedWrites?.announcedAt.map { options.savedWritesTimeout - age($0) } ?? 0
+            cause = .savedWrites(secondsLeft: left > 0 ? left / 1000 + 1 : nil)
+        } else if willing.allSatisfy({ $0 === myself ? cannotStand : $0.cannotStand || $0.offset == 0 }) {
+            cause = offset(of: best) == 0 ? .neverSynced : .copyIsTooOld
+        } else {
+            cause = .notElectedYet
+        }
+        return SlotOutage(cause: cause, primary: text(head), replica: text(best))
+    }
+}

@@ -1,0 +1,162 @@
+import ClusterAdmin
+import Glibc
+import Reactor
+import Synchronization
+import Wire
+
+/// Keeps all members of the target in import mode, replicas too, since they may take over. Lives on the `Importer`'s thread.
+///
+/// Coronet gets a lease, which ends by itself. On Valkey the directive is set, and a guard process unsets it if this one dies.
+package final class ImportModeKeeper {
+    /// One member, and the thread that renews its mode. A member that is down must not hold up the others.
+    private final class Member: Sendable {
+        struct State {
+            /// Since when its mode has been on without a gap.
+            var onSince: Instant?
+            var hasTried = false
+            /// Why its mode could not be ended.
+            var failure: String?
+        }
+
+        let state = Mutex(State())
+        let mustStop = Atomic(false)
+    }
+
+    private static let leaseMillis = 10_000
+    private static let renewalMillis = 1000
+
+    private let target: Endpoint
+    private let isCoronet: Bool
+    /// The operator has set Valkey's directive, and will unset it.
+    private let leavesOn: Bool
+    private var members: [NodeAddress: (member: Member, thread: Job)] = [:]
+    /// By run ID: a time before the process was a primary with imported keys.
+    private var primarySince: [String: Instant] = [:]
+    private var last: (layout: Layout, at: Instant)
+
+    /// Nil unless all primaries take the mode.
+    init?(_ target: Endpoint, _ layout: Layout, leavesOn: Bool) throws {
+        (self.target, isCoronet, self.leavesOn) = (target, layout.isCoronet, leavesOn)
+        last = (layout, SystemClock.monotonic)
+        try add(layout.members)
+        while !members.values.allSatisfy({ $0.member.state.withLock(\.hasTried) }) { usleep(1000) }
+        last.at = SystemClock.monotonic
+        guard obstacle(in: layout) == nil else {
+            _ = end()
+            return nil
+        }
+    }
+
+    private func add(_ addresses: [NodeAddress]) throws {
+        for address in addresses where members[address] == nil {
+            let (member, target, isCoronet, leavesOn) = (Member(), target, isCoronet, leavesOn)
+            let thread = try Job(name: "import-mode") {
+                Self.keep(
+                    member, at: address, target.makeClient(timeoutSeconds: 2), isCoronet: isCoronet,
+                    leavesOn: leavesOn)
+            }
+            members[address] = (member, thread)
+        }
+    }
+
+    /// Follows the target. Returns why it may have expired keys, or lost expired ones.
+    func review(_ layout: Layout) throws -> String? {
+        try add(layout.members)
+        defer { last = (layout, SystemClock.monotonic) }
+        // A migration leaves out what has expired.
+        guard !layout.isMoving, layout.shards.map(\.slots) == last.layout.shards.map(\.slots) else {
+            return "slots of the target have moved"
+        }
+        return obstacle(in: layout)
+    }
+
+    private func obstacle(in layout: Layout) -> String? {
+        for shard in layout.shards {
+            let since = primarySince[shard.runID] ?? last.at
+            primarySince[shard.runID] = since
+            guard let on = members[shard.primary]?.member.state.withLock(\.onSince), on <= since else {
+                return "the target's primary \(shard.primary) has not been in import mode throughout"
+            }
+        }
+        return nil
+    }
+
+    /// Ends the mode. Returns what `review` would now, and warnings for members that may still be in it.
+    func end() -> (obstacle: String?, warnings: [String]) {
+        for (member, _) in members.values { member.mustStop.store(true, ordering: .relaxed) }
+        for (_, thread) in members.values { thread.join() }
+        defer { members = [:] }
+        let warnings = members.compactMap { address, entry in
+            entry.member.state.withLock(\.failure).map {
+                "Warning: run CONFIG SET import-mode no on \(address), which may still be in that mode (\($0))."
+            }
+        }
+        return (obstacle(in: last.layout), warnings.sorted())
+    }
+
+    private static func keep(
+        _ member: Member, at address: NodeAddress, _ client: AdminClient, isCoronet: Bool, leavesOn: Bool
+    ) {
+        var (isLast, mayBeOn) = (false, false)
+        while !isLast {
+            isLast = member.mustStop.load(ordering: .relaxed)
+            let isOn = !isLast || leavesOn
+            func turn() throws -> Bool? {
+                try isCoronet ? lease(isOn, at: address, client) : configure(isOn, at: address, client)
+            }
+            do {
+                // The first attempt may only find a connection that has broken.
+                let wasOn: Bool?
+                do { wasOn = try turn() } catch { wasOn = try turn() }
+                mayBeOn = mayBeOn || wasOn != nil
+                member.state.withLock {
+                    $0.onSince =
+                        wasOn == nil
+                        ? nil : wasOn == true ? $0.onSince ?? SystemClock.monotonic : SystemClock.monotonic
+                }
+            } catch {
+                // The next answer says whether the mode has lasted.
+                if isLast, mayBeOn, !isCoronet, !leavesOn {
+                    member.state.withLock { $0.failure = "\(error)" }
+                }
+            }
+            member.state.withLock { $0.hasTried = true }
+            for _ in 0..<renewalMillis / 10 where !member.mustStop.load(ordering: .relaxed) { usleep(10_000) }
+        }
+    }
+
+    /// Returns whether the mode was on before; nil if the server refuses.
+    private static func lease(_ isOn: Bool, at address: NodeAddress, _ client: AdminClient) throws -> Bool? {
+        let reply = try client.request(
+            ["CLIENT", "IMPORT-SOURCE", "LEASE", "\(isOn ? leaseMillis : 0)"], on: address)
+        if Pipe.isPassing(reply.text) { throw LinkError(reply.text) }
+        guard case .integer(let wasOn) = reply else { return nil }
+        return wasOn == 1
+    }
+
+    private static func configure(_ isOn: Bool, at address: NodeAddress, _ client: AdminClient) throws
+        -> Bool?
+    {
+        guard let wasOn = try isConfigured(at: address, client) else { return nil }
+        guard wasOn != isOn else { return wasOn }
+        let reply = try client.request(["CONFIG", "SET", "import-mode", isOn ? "yes" : "no"], on: address)
+        if Pipe.isPassing(reply.text) || reply.text != "OK" && !isOn { throw LinkError(reply.text) }
+        return reply.text == "OK" ? wasOn : nil
+    }
+
+    /// Nil if the server has no such directive, or does not show it.
+    static func isConfigured(at address: NodeAddress, _ client: AdminClient) throws -> Bool? {
+        try client.settings(["import-mode"], of: address)?["import-mode"].map { $0 == "yes" }
+    }
+
+    /// The guard process: waits until the import has died and so closed its standard input, and then unsets Valkey's directive.
+    package static func guardTarget(_ target: Endpoint) throws {
+        let reader = LayoutReader(target)
+        let first = try reader.read()
+        while readLine() != nil {}
+        // The members of the start are the best that is known of a target which does not answer now.
+        let members = Set(first.members + ((try? reader.read())?.members ?? []))
+        let outcomes = members.map { address in Result { try configure(false, at: address, reader.client) } }
+        for outcome in outcomes { _ = try outcome.get() }
+    }
+}

@@ -1,0 +1,175 @@
+import ClusterAdmin
+import Commands
+import Glibc
+import Reactor
+import Synchronization
+import Wire
+
+/// How the target is kept from expiring keys by its own clock. The stream lags, so it may still write to a key whose deadline has passed.
+enum DeadlineRule: Sendable {
+    /// No stream follows the copy.
+    case asTheyAre
+    case importMode
+    case postponed
+}
+
+/// For a target without import mode: every deadline is written about 1,100 years late, and set right when the import ends. That keeps their
+/// order, for conditions such as GT and for `volatile-ttl`.
+final class PostponedDeadlines: Sendable {
+    /// Twice this is the latest deadline that Redis takes for a field.
+    private static let delayMillis: Int64 = 1 << 45
+
+    private let hasAny = Atomic(false)
+    private let hasHashes = Atomic(false)
+
+    /// - Parameter mayBeOfField: false if it is known to be a key's.
+    func postpone(_ deadline: Int64, mayBeOfField: Bool = true) throws -> Int64 {
+        guard deadline < 2 * Self.delayMillis else { return deadline }
+        guard deadline < Self.delayMillis else {
+            throw ImportError(
+                "a deadline between the years 3084 and 4199 can be followed only into a target with import mode"
+            )
+        }
+        hasAny.store(true, ordering: .relaxed)
+        if mayBeOfField { hasHashes.store(true, ordering: .relaxed) }
+        return max(1, deadline) + Self.delayMillis
+    }
+
+    var areInUse: Bool { hasAny.load(ordering: .relaxed) }
+
+    /// Nil unless the reply to PEXPIRETIME is a postponed deadline.
+    private static func original(of reply: Reply) -> [UInt8]? {
+        guard case .integer(let time) = reply, (delayMillis..<2 * delayMillis).contains(time) else {
+            return nil
+        }
+        return Array("\(time - delayMillis)".utf8)
+    }
+
+    /// Sets all deadlines right, on all primaries at once. It begins again if the target changes meanwhile.
+    func restore(on target: LayoutReader, _ options: ImportOptions) throws {
+        let end = SystemClock.monotonic.advanced(byMillis: UInt64(options.timeoutSeconds) * 1000)
+        while areInUse {
+            do {
+                let layout = try target.read()
+                try restore(on: layout, options)
+                guard !layout.isMoving, layout.hasOwners(of: try target.read()) else {
+                    throw LinkError("the target's slots are moving")
+                }
+                hasAny.store(false, ordering: .relaxed)
+            } catch {
+                guard !(error is ImportError), SystemClock.monotonic < end else {
+                    throw ImportError(
+                        "the target's keys do not expire, since their deadlines could not be set: \(error)")
+                }
+                usleep(200_000)
+            }
+        }
+    }
+
+    private final class Failure: Sendable { let error = Mutex<(any Error)?>(nil) }
+
+    private func restore(on layout: Layout, _ options: ImportOptions) throws {
+        let failure = Failure()
+        var threads: [Job] = []
+        defer { for thread in threads { thread.join() } }
+        for shard in layout.shards {
+            let looksAtFields =
+                hasHashes.load(ordering: .relaxed) && shard.mayHaveFieldDeadlines(in: options.filledDatabase)
+            threads.append(
+                try Job(name: "deadlines") {
+                    do {
+                        try Self.restore(
+                            through: try Pipe(toTarget: shard.primary, options), fields: looksAtFields)
+                    } catch {
+                        failure.error.withLock { $0 = error }
+                    }
+                })
+        }
+        for thread in exchange(&threads, with: []) { thread.join() }
+        if let error = failure.error.withLock({ $0 }) { throw error }
+    }
+
+    private static func restore(through pipe: Pipe, fields: Bool) throws {
+        var cursor = Optional("0")
+        while let from = cursor {
+            let (keys, next) = try pipe.scan(from: from) {}
+            if fields {
+                let types = try ask(pipe, keys.map { [word("TYPE"), $0] })
+                try restoreFields(of: zip(keys, types).filter { $1.text == "hash" }.map(\.0), through: pipe)
+            }
+            let times = try ask(pipe, keys.map { [word("PEXPIRETIME"), $0] })
+            try ask(
+                pipe,
+                zip(keys, times).compactMap { key, time in
+                    original(of: time).map { [word("PEXPIREAT"), key, $0] }
+                })
+            cursor = next
+        }
+    }
+
+    private static func restoreFields(of hashes: [[UInt8]], through pipe: Pipe) throws {
+        var open = hashes.map { (key: $0, cursor: word("0")) }[...]
+        while !open.isEmpty {
+            let some = Array(open.prefix(64))
+            open = open.dropFirst(64)
+            var pages: [(key: [UInt8], fields: [[UInt8]])] = []
+            let options = ["COUNT", "200", "NOVALUES"].map(word)
+            for (hash, reply) in zip(
+                some, try ask(pipe, some.map { [word("HSCAN"), $0.key, $0.cursor] + options }))
+            {
+                guard case .array(let parts) = reply, parts.count == 2, case .array(let fields) = parts[1]
+                else {
+                    throw ImportError("\(pipe.address): unexpected reply to HSCAN")
+                }
+                if parts[0].text != "0" { open.append((hash.key, word(parts[0].text))) }
+                if !fields.isEmpty { pages.append((hash.key, fields.compactMap(\.bytes))) }
+            }
+            let questions = pages.map {
+                [word("HPEXPIRETIME"), $0.key, word("FIELDS"), word("\($0.fields.count)")] + $0.fields
+            }
+            var changes: [[[UInt8]]] = []
+            for case (let page, .array(let times)) in zip(pages, try ask(pipe, questions)) {
+                for (field, time) in zip(page.fields, times) {
+                    guard let deadline = original(of: time) else { continue }
+                    changes.append([word("HPEXPIREAT"), page.key, deadline, word("FIELDS"), word("1"), field])
+                }
+            }
+            try ask(pipe, changes)
+        }
+    }
+
+    private static func word(_ text: String) -> [UInt8] { Array(text.utf8) }
+
+    @discardableResult
+    private static func ask(_ pipe: Pipe, _ commands: [[[UInt8]]]) throws -> [Reply] {
+        var replies: [Reply] = []
+        for command in commands { pipe.add(binary: command) }
+        try pipe.exchange(commands.count, {}) { reply in
+            if case .error = reply {
+                let name = String(decoding: commands[replies.count][0], as: UTF8.self)
+                throw Pipe.failure(reply.text, of: name, on: pipe.address)
+            }
+            replies.append(reply)
+        }
+        return replies
+    }
+}
+
+extension CommandID {
+    /// Where a write of a replication stream has its deadline. Servers send those in milliseconds since 1970.
+    func placeOfDeadline(in arguments: Arguments) -> Int? {
+        let first: Int
+        switch self {
+        case .pexpireat, .hpexpireat: return 2
+        case .set: first = 3
+        case .getex, .increx, .hsetex, .hgetex: first = 2
+        case .msetex: first = 2 + 2 * min(max(0, Int(arguments[1].text) ?? 0), arguments.count)
+        default: return nil
+        }
+        for index in stride(from: first, to: arguments.count - 1, by: 1) {
+            if arguments[index].spells("fields") { break }
+            if arguments[index].spells("pxat") { return index + 1 }
+        }
+        return nil
+    }
+}
