@@ -25,7 +25,7 @@ extension CoreState {
     private func hasTime(for index: ConnectionIndex, in holder: Hold) -> Bool {
         guard let step = holder.step else { return true }
         if mayCatchUp(step) {
-            holder.time.now = max(holder.time.now, now)
+            holder.time = holder.time.moved(to: max(holder.time.now, now))
             return true
         }
         return exclusive.served.map {

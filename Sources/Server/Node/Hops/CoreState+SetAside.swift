@@ -236,9 +236,13 @@ extension CoreState {
 
     /// Before a step stores a result on this shard. True if other cores have to evict first: it then gets the message again in the next turn.
     mutating func waitsForRoom(_ step: Step, toReceive message: StepMessage) -> Bool {
+        let part = step.part(of: id)
+        let since = part.awaitsRoomSince.take() ?? instant
         guard isOverMemory, !keepsOthersFromEvicting(wholeShards: true),
+            instant < since.advanced(byMillis: Self.holderPatienceMillis),
             case .later = admitResult(of: step, mayWait: true)
         else { return false }
+        part.awaitsRoomSince = since
         ordering.stepsAwaitingRoom.append((message, step))
         return true
     }
@@ -263,8 +267,9 @@ extension CoreState {
         }
     }
 
-    /// A script that waits for room keeps everybody from its shard. After so long its own core evicts for it.
-    private static var scriptPatienceMillis: UInt64 { 20 }
+    /// A script or a step that waits for room keeps others from its keys, which may be all that could be evicted. After so long it goes
+    /// on with what its own core can evict.
+    private static var holderPatienceMillis: UInt64 { 20 }
 
     /// Before a script runs. False if it has to wait until other cores have evicted.
     mutating func makeRoom(for script: inout ScriptRequest, _ arguments: Arguments, mayWait: Bool) -> Bool {
@@ -278,7 +283,7 @@ extension CoreState {
         if case .later = admission, mayWait {
             ordering.scriptsWaitSince = since
             demand.patience = .none
-            if instant >= since.advanced(byMillis: Self.scriptPatienceMillis) { admission = admit(demand) }
+            if instant >= since.advanced(byMillis: Self.holderPatienceMillis) { admission = admit(demand) }
         }
         switch admission {
         case .later: return !mayWait

@@ -37,9 +37,10 @@ extension CoreState {
         _ command: StepCommand, _ arguments: Arguments, hash: KeyHash = .none, of step: Step,
         at time: UnixMillis? = nil
     ) -> Call {
-        Call(
-            command.id, arguments, hash: hash, database: command.database, now: time ?? step.now,
-            lateMillis: step.time.lateMillis,
+        let time = time.map(step.time.moved) ?? step.time
+        return Call(
+            command.id, arguments, hash: hash, database: command.database, now: time.now,
+            lateMillis: time.lateMillis,
             flags: step.flags,
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             maxMemory: tuning.maxMemory)

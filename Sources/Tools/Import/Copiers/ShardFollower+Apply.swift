@@ -49,7 +49,7 @@ extension ShardFollower {
         case .swapdb: return [number(at: 1), number(at: 2)]
         case .move: return [streamDatabase, number(at: 2)]
         case .copy:
-            let option = stride(from: 3, to: arguments.count - 1, by: 1).last { arguments[$0].spells("db") }
+            let option = (3..<max(3, arguments.count - 1)).last { arguments[$0].spells("db") }
             return [option.map { number(at: $0 + 1) } ?? streamDatabase]
         default: return [streamDatabase]
         }

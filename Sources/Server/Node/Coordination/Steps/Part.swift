@@ -3,6 +3,7 @@ import Commands
 import Hooks
 import Journal
 import Keyspace
+import Reactor
 
 /// One shard's share of a step. Its core touches it during a round, and the origin between rounds.
 final class Part: @unchecked Sendable {
@@ -26,6 +27,8 @@ final class Part: @unchecked Sendable {
     var mark: UInt64 = 0
     /// The time of the step's fence. Without one, when it got its keys.
     var looked = UnixMillis(rawValue: 0)
+    /// Set while it waits for other cores to evict.
+    var awaitsRoomSince: Instant?
     var hasFenceTime = false
     /// Keeps the shard's keys from expiring after `looked`, until the part releases its own.
     var timeHold: TimeHold?
