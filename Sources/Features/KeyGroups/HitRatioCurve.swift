@@ -15,7 +15,7 @@ enum CurveStatus: String, Error, Sendable {
         case .noLimit: "the hit-ratio curve needs maxmemory to be set"
         case .noEviction: "the hit-ratio curve needs a maxmemory-policy that evicts"
         case .tooLittleTraffic:
-            "too little traffic so far for a hit-ratio curve: a cache that evicts must first evict three times the keys that it holds"
+            "too little traffic so far for a hit-ratio curve: a full cache must first evict three times the keys that it holds"
         }
     }
 }

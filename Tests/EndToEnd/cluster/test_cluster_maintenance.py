@@ -157,6 +157,25 @@ def test_restart_takes_replicas_first_and_keeps_the_roles(cluster, folder):
     assert roles(cluster) == before
 
 
+def test_restart_goes_on_when_the_planned_stand_in_has_moved_to_another_shard(cluster, folder):
+    def exchange_replicas(node):
+        """As replica migration does while a host is away."""
+        if node is last:
+            for replica, primary in zip(replicas, reversed(before), strict=True):
+                if replica is not node:
+                    replica.run("CLUSTER", "REPLICATE", primary)
+
+    first, second, *replicas = cluster.start(6, OURS, cores=1)
+    cluster.form(primaries=2)
+    replicas.sort(key=lambda node: (node.myself().primary, node.port))
+    before, last = [node.myself().primary for node in replicas], max(replicas, key=lambda node: node.port)
+    with service_manager(cluster, folder, exchange_replicas) as (command, restarted):
+        output = admin("restart", first.endpoint, "--command", command, "--yes")
+    assert "has moved to another shard" in output and "since the cluster has changed" in output
+    assert len(restarted) == 6 and not any(had_slots for _, had_slots in restarted)
+    assert roles(cluster)[:2] == [None, None] and second.myself().ranges
+
+
 def test_restart_stops_at_the_first_problem_and_continues_later(cluster, folder):
     primary, replica = cluster.start(2, OURS, cores=1)
     cluster.form(primaries=1)

@@ -57,6 +57,21 @@ def test_evenly_read_keys_hit_in_proportion_to_the_memory(start):
         assert "too little traffic" in client.ask("MEMORY", "CURVE")
 
 
+def test_a_curve_that_begins_on_a_full_cache_waits_until_the_larger_sizes_have_filled(start):
+    """The keys take twice the memory, so four times the memory would hold them all."""
+    def read_some():
+        read_through(client, [chance.randrange(8000) for _ in range(2000)])
+        return not isinstance(ask(node, "MEMORY", "CURVE"), str)
+
+    node, chance = start({**ON, "hit-ratio-curve": "no"}), random.Random(2)
+    with Client(node) as client:
+        read_through(client, range(8000))
+        client.run("CONFIG", "SET", "hit-ratio-curve", "yes")
+        wait_for(read_some, "there is no curve", seconds=120, every=0)
+        first = curve(client)
+    assert first[16] < 0.6 and first[64] > 0.85, first
+
+
 def test_a_larger_cache_loses_invalidated_keys_too(start):
     """Each key is invalidated before it is read again, so no size has a hit."""
     with Client(start({**ON, "maxmemory": "4mb"})) as client:

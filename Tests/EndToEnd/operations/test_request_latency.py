@@ -1,6 +1,7 @@
 """The latency that a node reports includes what its clients wait for."""
 
 import contextlib
+import socket
 import time
 
 import pytest
@@ -135,6 +136,24 @@ def test_the_p99_is_that_of_the_clients(start, cause):
     with connections(node, 50) as clients:
         reset(node)
         check_against(node, [wait for _ in range(100) for wait in delayed_writes(clients, delay)])
+
+
+def test_a_stall_shows_although_the_last_request_of_a_shared_connection_has_just_come(start):
+    def shows_the_stall():
+        assert client.ask("GET", KEYS[0]) is None
+        with frozen(node):
+            for _ in range(20):
+                time.sleep(0.01)
+                client.send(encode("GET", KEYS[0]))
+        for _ in range(20):
+            client.read()
+        return percentiles(node)["p50"] > 0.05
+
+    node = start(cores=1)
+    with node.connect() as client:
+        client.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        reset(node)
+        wait_for(shows_the_stall, "the median stays below the stall", seconds=60, every=0)
 
 
 @pytest.mark.long

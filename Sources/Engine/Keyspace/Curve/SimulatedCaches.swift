@@ -56,7 +56,7 @@ struct SimulatedCaches: ~Copyable {
         _ id: UInt64, heap: Int, group: Int, real: (bytes: Int, deadline: Int64)?, at now: UnixMillis
     ) {
         reads &+= 1
-        warmUp.reads += 1 << shift
+        if seeding == nil { noteReadForWarmUp() }
         var (key, hits) = (find(id), UInt8(0))
         if let key {
             var left = keys[key].holders
@@ -87,6 +87,15 @@ struct SimulatedCaches: ~Copyable {
         let (deadline, isBeyond) = now.rawValue.addingReportingOverflow(keys[key].lifetime)
         insert(key, into: ~hits, deadline: keys[key].deadline == .max || isBeyond ? .max : deadline, at: now)
         makeRoom(in: ~hits, after: group, at: now)
+    }
+
+    /// A cache that is half empty at its first read has lost no keys that a larger one would have.
+    private mutating func noteReadForWarmUp() {
+        let (bytes, capacity) = (caches[CurveSizes.present].bytes, caches[CurveSizes.present].capacity)
+        if warmUp.reads == 0, bytes == 0 || capacity < .max && bytes <= capacity >> shift / 2 {
+            warmUp.isOver = true
+        }
+        warmUp.reads += 1 << shift
     }
 
     mutating func write(

@@ -27,7 +27,9 @@ extension ClusterSummary {
 }
 
 extension SlotOutage {
-    fileprivate var awaitsSavedWrites: Bool { if case .savedWrites = cause { true } else { false } }
+    fileprivate var awaitsSavedWrites: Bool {
+        if case .savedWrites = cause { true } else { cause == .loadingSavedWrites }
+    }
 
     fileprivate var reason: String {
         let failure = "the primary \(primary) has failed, and"
@@ -40,6 +42,7 @@ extension SlotOutage {
         case .savedWrites(let seconds):
             "the primary \(primary) has stopped with saved writes that its replicas lack, and the shard waits for it"
                 + (seconds.map { " for \($0) s more" } ?? "") + " (cluster-saved-writes-timeout)"
+        case .loadingSavedWrites: "the primary \(primary) is loading saved writes that its replicas lack"
         case .failoverIsOff: "\(failure) its replicas have cluster-replica-no-failover set"
         case .neverSynced: "\(failure) its replicas have not synced with it"
         case .copyIsTooOld:
@@ -54,6 +57,8 @@ extension SlotOutage {
         case .noMajority:
             "start the missing primaries, which `coronet cluster check NODE` names, or repair the network; only if they are gone for good, "
                 + "send CLUSTER FAILOVER TAKEOVER to a replica of each, because \(risk)"
+        case .loadingSavedWrites:
+            "wait for it, or send CLUSTER FAILOVER FORCE to \(replica) to serve without them: \(risk)"
         case .noOwner: "assign them with CLUSTER ADDSLOTSRANGE"
         case .restarted: "it goes on by itself"
         case .awaitsReplica(let id):

@@ -13,6 +13,8 @@ package struct SlotOutage: Equatable, Sendable {
         case noReplica
         /// Nil if the wait has no end, or another member counts it.
         case savedWrites(secondsLeft: Int64?)
+        /// The same, and the primary is back.
+        case loadingSavedWrites
         case failoverIsOff
         case neverSynced
         case copyIsTooOld
@@ -53,7 +55,9 @@ extension ClusterMachine {
             cause = .failoverIsOff
         } else if willing.allSatisfy({ isWithheld($0, under: head) }) {
             let left = head.savedWrites?.announcedAt.map { options.savedWritesTimeout - age($0) } ?? 0
-            cause = .savedWrites(secondsLeft: left > 0 ? left / 1000 + 1 : nil)
+            cause =
+                isLoading(head)
+                ? .loadingSavedWrites : .savedWrites(secondsLeft: left > 0 ? left / 1000 + 1 : nil)
         } else if willing.allSatisfy({ $0 === myself ? cannotStand : $0.cannotStand || $0.offset == 0 }) {
             cause = offset(of: best) == 0 ? .neverSynced : .copyIsTooOld
         } else {

@@ -60,8 +60,10 @@ extension ClusterMachine {
             options.replicaValidityFactor != 0, options.savedWritesTimeout != 0
         else { return false }
         return options.savedWritesTimeout < 0 || age(since) < options.savedWritesTimeout
-            || age(saved.seenAt) < max(options.nodeTimeout, 2000)
+            || isLoading(head)
     }
+
+    func isLoading(_ head: Member) -> Bool { age(head.savedWrites?.seenAt) < max(options.nodeTimeout, 2000) }
 
     /// Whether this voter refuses a candidate for that reason. It tells a candidate that lacks saved writes of them, since that one may
     /// have been cut off from its primary.
