@@ -12,13 +12,9 @@ from support.awkward import Awkward, Writer
 from support.cluster import admin
 from support.digest import NOT_IN_REDIS, assert_same, digest
 from support.freezing import frozen
-from support.importing import endpoint, following, run_import
-from support.resp import words
-from support.routing import Client
+from support.importing import AT_ONCE, BINARIES, endpoint, following, run, run_import
 from support.tls import TLSOnly, identity
 
-AT_ONCE = {"repl-diskless-sync-delay": 0}
-BINARIES = {"redis7": lambda: settings.REDIS, "redis8": peers.redis8, "valkey": peers.valkey9, "coronet": lambda: settings.CORONET}
 DATA = Awkward(large_bytes=1200 << 10, string_bytes=1 << 20, small_keys=300, databases=(0,))
 
 
@@ -31,11 +27,6 @@ def redis(start):
 def targets(cluster):
     cluster.start(2)
     return cluster.form(primaries=2).nodes
-
-
-def run(server, *lines):
-    with Client(server) as client:
-        return client.run_all([words(line) for line in lines])
 
 
 @pytest.mark.parametrize("kind", BINARIES)

@@ -1,30 +1,14 @@
 """Three stock sentinels, with the configuration that we ship, fail a Coronet primary over."""
 
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 from redis.sentinel import Sentinel
 
-from support import settings
 from support.replication import ask, assert_copies, follow, wait_for_link
 from support.resp import ConnectionClosed
-from support.server import Server
+from support.sentinel import SentinelServer
 from support.waiting import wait_for
-
-SHIPPED = Path(__file__).parents[3] / "tuning/sentinel.conf"
-
-
-class SentinelServer(Server):
-    def __init__(self, primary):
-        super().__init__(binary=settings.REDIS)
-        text = SHIPPED.read_text()
-        for old, new in [(" 6379 ", f" {primary.port} "), (" 26379\n", f" {self.port}\n"), (" 5000\n", " 3000\n"), (" 30000\n", " 8000\n")]:
-            text = text.replace(old, new)
-        (self.directory / "sentinel.conf").write_text(text + "bind 127.0.0.1\n")
-
-    def arguments(self):
-        return ["redis-sentinel", str(self.directory / "sentinel.conf")]
 
 
 @pytest.mark.timeout(300)

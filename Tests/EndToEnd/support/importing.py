@@ -5,8 +5,20 @@ import json
 import signal
 import threading
 
+from . import peers, settings
 from .cluster import admin, admin_running
+from .resp import words
+from .routing import Client
 from .waiting import wait_for
+
+AT_ONCE = {"repl-diskless-sync-delay": 0}
+BINARIES = {"redis7": lambda: settings.REDIS, "redis8": peers.redis8, "valkey": peers.valkey9, "coronet": lambda: settings.CORONET}
+
+
+def run(server, *lines):
+    """The replies to lines of commands, which are sent as one pipeline. An error fails the test."""
+    with Client(server) as client:
+        return client.run_all([words(line) for line in lines])
 
 
 def endpoint(server):
@@ -21,6 +33,13 @@ def run_import(target, source, *options, status=0):
     return admin(*arguments(target, source, *options), status=status)
 
 
+def event(output, name):
+    """The first event of that name in the output of `--json`."""
+    found = [each for line in output.splitlines() if line.startswith("{") and (each := json.loads(line))["event"] == name]
+    assert found, output
+    return found[0]
+
+
 class Following:
     def __init__(self, process):
         self.process, self.lines = process, []
@@ -32,7 +51,7 @@ class Following:
         return "".join(self.lines)
 
     def events(self, name):
-        return [event for line in self.lines[:] if line.startswith("{") and (event := json.loads(line))["event"] == name]
+        return [each for line in self.lines[:] if line.startswith("{") and (each := json.loads(line))["event"] == name]
 
     def wait_until(self, condition):
         wait_for(lambda: condition() or self.process.poll() is not None, "the import does not get there", seconds=120)
@@ -60,4 +79,4 @@ def following(target, source, *options):
             yield tool
         finally:
             # pytest shows this only for a test that failed.
-            print(tool.output[-4000:])
+            print("".join(line for line in tool.lines[:-1] if '"progress"' not in line)[-4000:], *tool.lines[-1:])
