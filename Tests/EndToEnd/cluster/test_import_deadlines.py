@@ -1,0 +1,148 @@
+"""The target of an import neither expires nor recreates a key on its own, and behaves as usual once the import has ended."""
+
+import time
+
+import pytest
+
+from support import peers
+from support.digest import assert_same, digest
+from support.freezing import frozen
+from support.importing import AT_ONCE, BINARIES, following, run, run_import
+from support.points import condition
+from support.replication import ask
+from support.waiting import wait_for
+
+TARGETS = ["coronet", "valkey", "redis8"]
+DEADLINE = 4_000_000_000_000
+TIMED = [f"SET key 1 PXAT {DEADLINE}", "HSET hash timed 1 lasting 2", f"HPEXPIREAT hash {DEADLINE} FIELDS 1 timed"]
+DEADLINES = ["PEXPIRETIME key", "HPEXPIRETIME hash FIELDS 2 timed lasting"]
+CENTURY_MILLIS = 100 * 365 * 86_400_000
+# Each line is one transaction, in which time stands still.
+LATE = [
+    "SET counter 1 PX 50; INCR counter",
+    "RPUSH saved a; PEXPIRE saved 50; RPUSH saved b; PERSIST saved",
+    "SET {a}moved 1 PX 50; RENAME {a}moved {b}moved; EXPIRE {b}moved 1000",
+    "SADD part 1 2; PEXPIRE part 50; SUNIONSTORE union part",
+    "HSET fields gone 1 saved 1; HPEXPIRE fields 50 FIELDS 2 gone saved; HINCRBY fields gone 1; HINCRBY fields saved 1; "
+    "HPERSIST fields FIELDS 1 saved",
+]
+
+
+def pair(start, kind, directives=()):
+    source = start(AT_ONCE, binary=BINARIES["redis8" if kind == "coronet" else "coronet"]())
+    return source, start(directives, binary=BINARIES[kind](), cores=2)
+
+
+def mode(valkey):
+    return run(valkey, "CONFIG GET import-mode")[0][1]
+
+
+@pytest.mark.parametrize("kind", TARGETS)
+def test_writes_that_arrive_after_a_deadline_have_the_effect_that_they_had_on_the_source(start, kind):
+    source, target = pair(start, kind)
+    # No deletion follows in the stream to hide a mistake.
+    run(source, "DEBUG SET-ACTIVE-EXPIRE 0")
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        with frozen(tool):
+            for line in LATE:
+                run(source, "MULTI", *line.split("; "), "EXEC")
+            deadline = time.time() + 0.05
+            wait_for(lambda: time.time() > deadline)
+        tool.finish()
+    found = run(target, "EXISTS counter part", "LRANGE saved 0 -1", "GET {b}moved", "SCARD union", "HMGET fields gone saved")
+    assert found == [0, (b"a", b"b"), b"1", 2, (None, b"2")]
+    assert "cmdstat_dump" not in source.info("commandstats")
+
+
+def test_a_key_of_the_snapshot_that_has_expired_on_the_way_still_gets_its_writes(start):
+    """A source in import mode stands for one whose stream is far ahead of the import."""
+    source, target = start({**AT_ONCE, "import-mode": "yes"}, binary=peers.valkey9()), start(cores=2)
+    late = "CLIENT IMPORT-SOURCE ON"
+    run(source, late, "SET counter 5 PXAT 1", "SET saved 5 PXAT 1", "HSET hash saved 5", "HPEXPIREAT hash 1 FIELDS 1 saved")
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        run(source, late, "INCR counter", "INCR saved", "PERSIST saved", "HPERSIST hash FIELDS 1 saved")
+        tool.finish()
+    assert run(target, "MGET counter saved", "HGET hash saved") == [(None, b"6"), b"5"]
+
+
+@pytest.mark.parametrize("ending", ["finish", "error"])
+@pytest.mark.parametrize("kind", TARGETS)
+def test_the_target_is_held_during_the_import_and_has_the_true_deadlines_after_it(start, kind, ending):
+    source, target = pair(start, kind)
+    run(source, *TIMED)
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        key, (field, _) = run(target, *DEADLINES)
+        if kind == "redis8":
+            assert min(key, field) > DEADLINE + CENTURY_MILLIS
+        elif kind == "valkey":
+            assert mode(target) == b"yes"
+        else:
+            wait_for(lambda: "level=1" in condition(target, "import_mode"), "INFO health does not show the mode", seconds=5)
+        if ending == "finish":
+            tool.finish()
+        else:
+            run(source, "SWAPDB 0 1")
+            tool.end(1)
+    assert run(target, *DEADLINES) == [DEADLINE, (DEADLINE, -1)]
+    assert kind == "redis8" or "not in import mode" in ask(target, "CLIENT", "IMPORT-SOURCE", "ON")
+
+
+def test_deadlines_that_are_centuries_away_on_the_source_reach_redis_as_they_are(start):
+    source, target = pair(start, "redis8")
+    deadlines = [DEADLINE + centuries * CENTURY_MILLIS for centuries in (1, 3, 10, 30, 80)]
+    run(source, *(f"SET key{each} 1 PXAT {each}" for each in [*deadlines, 2**63 - 1]))
+    run(source, *(f"HSETEX hash PXAT {each} FIELDS 1 {each} 1" for each in [*deadlines[:3], 2**46 - 1]))
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        tool.finish()
+    assert_same(digest(source), digest(target))
+
+
+@pytest.mark.parametrize("kind", ["coronet", "valkey"])
+def test_the_mode_ends_when_the_import_is_killed(start, kind):
+    def is_on():
+        return mode(target) == b"yes" if kind == "valkey" else condition(target, "import_mode")
+
+    source, target = pair(start, kind)
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        wait_for(is_on, "the import does not set the mode", seconds=5)
+        tool.process.kill()
+        wait_for(lambda: not is_on(), "the mode stays", seconds=60)
+
+
+@pytest.mark.long
+def test_an_idle_import_renews_its_lease(start):
+    source, target = pair(start, "coronet")
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        time.sleep(15)
+        assert condition(target, "import_mode")
+        tool.finish()
+    assert not tool.events("note")
+
+
+@pytest.mark.parametrize("kind", ["coronet", "valkey"])
+def test_a_mode_that_the_operator_has_set_stays(start, kind):
+    source, target = pair(start, kind, {"import-mode": "yes"})
+    run_import(target, source)
+    assert mode(target) == b"yes"
+
+
+@pytest.mark.parametrize("kind", TARGETS)
+def test_no_write_recreates_a_part_of_a_key_that_the_target_has_evicted(start, kind):
+    source, target = pair(start, kind, {"maxmemory": "8mb", "maxmemory-policy": "allkeys-lru"})
+    writes = ["APPEND text{} x", "RPUSH list{} x", "HINCRBY hash{} count 1", "INCR count{}"]
+    lines = [write.format(number) for number in range(100) for write in writes]
+    run(source, *lines)
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        run(source, *(f"SETRANGE page{number} 50000 x" for number in range(300)))
+        tool.wait_until(lambda: target.info("stats")["evicted_keys"] != "0")
+        run(source, *lines)
+        assert tool.finish()["evicted"] > 0
+    kept, whole = digest(target), digest(source)
+    assert_same({name: whole[name] for name in kept}, kept)
