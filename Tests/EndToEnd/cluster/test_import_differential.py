@@ -56,7 +56,7 @@ def contents(side):
 def assert_equal(source, target):
     """Redis and Valkey count expired hash fields until they have reclaimed them, so a difference must last."""
     def are_equal():
-        lines[:] = differences(contents(source), contents(target), IGNORED)
+        lines[:] = differences(contents(source), contents(target), IGNORED, target.deadline_slack_millis)
         return not lines
 
     lines, end = [], time.monotonic() + 2

@@ -22,6 +22,8 @@ class Side:
         self.binary, self.cores, self.directives = binary, cores, {**DIRECTIVES, **directives}
         self.stack = contextlib.ExitStack()
         self.reclaims_keys = True
+        # How far the side's own events may have shifted the deadlines of its keys.
+        self.deadline_slack_millis = 0
 
     def __enter__(self):
         with self.stack:
@@ -162,6 +164,8 @@ class Sharded(Side):
         if ask(giver, "COMMAND", "INFO", "cluster|migrateslots") != [None]:
             giver.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", number, number, "NODE", taker.id)
         else:
+            # MIGRATE sends the time that is left.
+            self.deadline_slack_millis = 10_000
             taker.run("CLUSTER", "SETSLOT", number, "IMPORTING", giver.id)
             giver.run("CLUSTER", "SETSLOT", number, "MIGRATING", taker.id)
             while keys := giver.run("CLUSTER", "GETKEYSINSLOT", number, 100):
