@@ -1,0 +1,72 @@
+"""An import from memcached with leftovers on other servers, stale items and odd keys."""
+
+import pytest
+
+from support.cluster import admin
+from support.importing import endpoint, event, run
+from support.memcached import Reference, converse, packet, say
+from support.replication import ask
+from support.resp import Connection
+
+BINARY_SET = 0x01
+
+
+@pytest.fixture
+def pool():
+    with Reference() as first, Reference() as second, Reference() as third:
+        yield first, second, third
+
+
+def import_from(servers, target, *options):
+    urls = (word for each in servers for word in ("--from", f"memcached://{endpoint(each)}"))
+    return admin("import", endpoint(target), *urls, "--yes", "--json", *options)
+
+
+def test_keys_on_which_servers_disagree_are_left_out_and_counted(start, pool):
+    target = start(cores=2)
+    # A key's flags and value on each server.
+    items = {
+        "single": [None, "0 a", None], "agreed": ["0 a", None, "0 a"],
+        "value": ["0 a", "0 b", None], "flags": [None, "1 a", "2 a"], "majority": ["0 a", "0 b", "0 a"]}
+    for key, copies in items.items():
+        for server, copy in zip(pool, copies, strict=True):
+            if copy:
+                assert say(server, f"set {key} {copy[0]} 0 1", copy[2]) == ["STORED"]
+    output = import_from(pool, target, "--verify", "all")
+    assert sorted(run(target, "KEYS *")[0]) == [b"agreed", b"single"]
+    assert event(output, "done")["conflicting"] == 3
+
+
+def test_a_disagreement_does_not_delete_what_a_client_has_written_to_the_target(start, pool):
+    target = start()
+    for number, server in enumerate(pool):
+        say(server, "set price 0 0 1", number)
+    run(target, "SET price fresh")
+    import_from(pool, target)
+    assert run(target, "GET price") == [b"fresh"]
+
+
+def test_the_plan_warns_that_a_second_run_brings_back_deleted_keys(start, pool):
+    def warnings():
+        return event(import_from(pool, target, "--dry-run", "--max-ttl", 1000), "plan")["warnings"]
+
+    target = start()
+    assert not any("delete" in text for text in warnings())
+    run(target, "SET page 1")
+    assert any("delete" in text for text in warnings())
+
+
+def test_a_stale_item_keeps_its_refresh_token(start, pool):
+    assert say(pool[0], "set page 0 0 1", "x", "md page I") == ["STORED", "HD"]
+    import_from(pool, start(), "--verify", "all")
+    assert set(say(pool[0], "mg page")[0].split()) == {"HD", "W", "X"}
+
+
+@pytest.mark.parametrize("key", [b"two words", b"long key " * 27], ids=["short", "too long for base64"])
+def test_a_key_with_spaces_is_copied(start, pool, key):
+    target = start()
+    with Connection(pool[0].memcached) as connection:
+        stored = converse(connection, *(packet(BINARY_SET, name, bytes(8), b"value") for name in (key, b"plain")))
+    assert [each.status for each in stored] == [0, 0]
+    import_from(pool, target, "--verify", "all")
+    assert ask(target, "MGET", key, "plain") == [b"value", b"value"]
