@@ -12,7 +12,7 @@ from support.points import condition
 from support.replication import ask
 from support.waiting import wait_for
 
-TARGETS = ["coronet", "valkey", "redis8"]
+TARGETS = ["coronet", pytest.param("valkey", marks=pytest.mark.long), "redis8"]
 DEADLINE = 4_000_000_000_000
 TIMED = [f"SET key 1 PXAT {DEADLINE}", "HSET hash timed 1 lasting 2", f"HPEXPIREAT hash {DEADLINE} FIELDS 1 timed"]
 DEADLINES = ["PEXPIRETIME key", "HPEXPIRETIME hash FIELDS 2 timed lasting"]
@@ -92,16 +92,23 @@ def test_the_target_is_held_during_the_import_and_has_the_true_deadlines_after_i
 
 def test_deadlines_that_are_centuries_away_on_the_source_reach_redis_as_they_are(start):
     source, target = pair(start, "redis8")
-    deadlines = [DEADLINE + centuries * CENTURY_MILLIS for centuries in (1, 3, 10, 30, 80)]
+    deadlines = [DEADLINE + centuries * CENTURY_MILLIS for centuries in (1, 3, 9, 30, 80)]
     run(source, *(f"SET key{each} 1 PXAT {each}" for each in [*deadlines, 2**63 - 1]))
-    run(source, *(f"HSETEX hash PXAT {each} FIELDS 1 {each} 1" for each in [*deadlines[:3], 2**46 - 1]))
+    run(source, *(f"HSETEX hash PXAT {each} FIELDS 1 {each} 1" for each in deadlines[:3]))
     with following(target, source) as tool:
         tool.wait_until_caught_up()
         tool.finish()
     assert_same(digest(source), digest(target))
 
 
-@pytest.mark.parametrize("kind", ["coronet", "valkey"])
+def test_a_deadline_that_looks_like_one_that_was_put_off_stops_an_import_into_redis(start):
+    source, target = pair(start, "redis8")
+    run(source, f"SET key 1 PXAT {DEADLINE + 15 * CENTURY_MILLIS}")
+    with following(target, source) as tool:
+        assert "only into a target with import mode" in tool.end(1)
+
+
+@pytest.mark.parametrize("kind", [pytest.param("coronet", marks=pytest.mark.long), "valkey"])
 def test_the_mode_ends_when_the_import_is_killed(start, kind):
     def is_on():
         return mode(target) == b"yes" if kind == "valkey" else condition(target, "import_mode")
@@ -144,5 +151,7 @@ def test_no_write_recreates_a_part_of_a_key_that_the_target_has_evicted(start, k
         tool.wait_until(lambda: target.info("stats")["evicted_keys"] != "0")
         run(source, *lines)
         assert tool.finish()["evicted"] > 0
+    # Reading would evict more.
+    run(target, "CONFIG SET maxmemory 0")
     kept, whole = digest(target), digest(source)
     assert_same({name: whole[name] for name in kept}, kept)

@@ -14,7 +14,7 @@ def with_replica(start, kind):
     return primary, replica
 
 
-@pytest.mark.parametrize("kind", ["redis8", "coronet"])
+@pytest.mark.parametrize("kind", ["redis8", pytest.param("coronet", marks=pytest.mark.long)])
 def test_it_stays_with_the_source_when_a_replica_is_detached_and_emptied(start, kind):
     (primary, replica), target = with_replica(start, kind), start()
     run(primary, "SET early 1")
@@ -44,7 +44,7 @@ def test_it_stays_with_the_target_when_a_replica_of_that_is_detached(start):
     assert run(replica, "MGET early late foreign") == [(b"1", None, b"1")]
 
 
-@pytest.mark.parametrize("stranger", ["detached earlier", "restarted empty"])
+@pytest.mark.parametrize("stranger", ["detached earlier", pytest.param("restarted empty", marks=pytest.mark.long)])
 def test_a_former_replica_is_no_successor_of_a_source_that_dies(start, stranger):
     (primary, replica), target = with_replica(start, "redis8"), start()
     run(primary, "SET early 1")

@@ -68,5 +68,5 @@ def test_a_key_with_spaces_is_copied(start, pool, key):
     with Connection(pool[0].memcached) as connection:
         stored = converse(connection, *(packet(BINARY_SET, name, bytes(8), b"value") for name in (key, b"plain")))
     assert [each.status for each in stored] == [0, 0]
-    import_from(pool, target, "--verify", "all")
-    assert ask(target, "MGET", key, "plain") == [b"value", b"value"]
+    output = import_from(pool, target, "--verify", "all")
+    assert ask(target, "MGET", key, "plain") == [b"value", b"value"], output

@@ -13,7 +13,7 @@ from support.routing import Client
 from support.sentinel import SentinelServer
 from support.waiting import wait_for
 
-SOURCES = ["redis8", "valkey", "coronet"]
+SOURCES = ["redis8", pytest.param("valkey", marks=pytest.mark.long), "coronet"]
 
 
 def replica_count(server):
