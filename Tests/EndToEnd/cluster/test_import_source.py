@@ -52,14 +52,19 @@ def test_it_goes_back_to_a_replica_and_the_failover_goes_to_that_one(start, kind
 
 
 @pytest.mark.parametrize("kind", SOURCES)
-def test_sentinel_does_not_list_it(start, kind):
+def test_sentinel_does_not_list_it_or_the_plan_says_so(start, kind):
     source = start(AT_ONCE, binary=BINARIES[kind]())
-    with following(start(), source) as tool:
-        tool.wait_until_caught_up()
-        with SentinelServer(source) as sentinel:
-            run_id = source.info("server")["run_id"].encode()
-            wait_for(lambda: run_id in ask(sentinel, "SENTINEL", "MASTER", "coronet"), "Sentinel does not read INFO")
-            assert ask(sentinel, "SENTINEL", "REPLICAS", "coronet") == []
+    with SentinelServer(source):
+        wait_for(lambda: run(source, "PUBSUB CHANNELS") != [()], "Sentinel does not subscribe")
+        # A second Sentinel reads INFO at once, and the first only after 10 s.
+        with following(start(), source) as tool:
+            tool.wait_until_caught_up()
+            with SentinelServer(source) as sentinel:
+                run_id = source.info("server")["run_id"].encode()
+                wait_for(lambda: run_id in ask(sentinel, "SENTINEL", "MASTER", "coronet"), "Sentinel does not read INFO")
+                is_listed = ask(sentinel, "SENTINEL", "REPLICAS", "coronet") != []
+    assert is_listed == any("Sentinel" in text for text in tool.events("plan")[0]["warnings"])
+    assert not is_listed or kind == "valkey"
 
 
 @pytest.mark.long
