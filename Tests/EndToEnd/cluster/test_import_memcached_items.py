@@ -62,11 +62,11 @@ def test_a_stale_item_keeps_its_refresh_token(start, pool):
     assert set(say(pool[0], "mg page")[0].split()) == {"HD", "W", "X"}
 
 
-@pytest.mark.parametrize("key", [b"two words", b"long key " * 27], ids=["short", "too long for base64"])
-def test_a_key_with_spaces_is_copied(start, pool, key):
-    target = start()
+def test_a_key_with_spaces_is_copied_or_counted_if_mg_cannot_name_it(start, pool):
+    target, keys = start(), [b"two words", b"plain", b"too long for base64 " * 12]
     with Connection(pool[0].memcached) as connection:
-        stored = converse(connection, *(packet(BINARY_SET, name, bytes(8), b"value") for name in (key, b"plain")))
-    assert [each.status for each in stored] == [0, 0]
-    output = import_from(pool, target, "--verify", "all")
-    assert ask(target, "MGET", key, "plain") == [b"value", b"value"], output
+        stored = converse(connection, *(packet(BINARY_SET, key, bytes(8), b"value") for key in keys))
+    assert [each.status for each in stored] == [0, 0, 0]
+    done = event(import_from(pool, target, "--verify", "all"), "done")
+    assert ask(target, "MGET", *keys) == [b"value", b"value", None]
+    assert done["unreadable"] == 1 and "left out" in done["message"]
