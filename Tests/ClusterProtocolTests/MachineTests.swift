@@ -189,6 +189,21 @@ private final class Fixture {
         #expect(replica.sent(.voteRequest) == 0)
     }
 
+    /// The replica is cut off from its primary only, so it never clears the flag.
+    @Test(arguments: [false, true])
+    func aCopyGrowsOldOnlyWhileOthersReachItsPrimary(isReached: Bool) throws {
+        let replica = try Fixture("d")
+        try replica.fail("a")
+        let head = try replica.member("a")
+        replica.machine.now += 200_000
+        replica.machine.replication.millisSinceStream = 200_000
+        let entry = BusMessage.Gossip(
+            id: head.id, pingSentSeconds: isReached ? 0 : 1, pongReceivedSeconds: 1, address: head.address,
+            flags: .primary)
+        try replica.hear(.pong, from: "b") { $0.body = .heartbeat(.init(gossip: [entry])) }
+        #expect(replica.machine.cannotStand == isReached)
+    }
+
     @Test func aRestartedPrimaryYieldsOnlyToAReplicaWithData() throws {
         for offset: Int64 in [0, 7] {
             let primary = try Fixture("b", hasData: false)

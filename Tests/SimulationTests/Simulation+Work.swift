@@ -75,6 +75,7 @@ extension Simulation {
             for request in generator.requests(for: client, history, wallMillis: scheduler.wallMillis) {
                 send(request, by: client)
             }
+            if let read = generator.readBack(history) { send(read, by: client) }
         }
         client.sendsAt = scheduler.monotonic.advanced(byMicros: UInt64(random.below(pauseMicrosMax)))
     }

@@ -182,9 +182,12 @@ final class Simulation {
             try ask(admin, Request("PING"))
         }
         if scenario[.readCopies] {
-            try ask(admin, generator.store(generator.hotKey, byteCount: 0, history))
-            let name = String(decoding: history.space.keys[generator.hotKey].name, as: UTF8.self)
-            for _ in 0..<(scenario[.largeReads] ? 0 : 100) { send(Request("GET", name), by: admin) }
+            for key in generator.hotKeys where !scenario[.largeReads] {
+                try ask(admin, generator.store(key, byteCount: 0, history))
+                let name = String(decoding: history.space.keys[key].name, as: UTF8.self)
+                for _ in 0..<60 { send(Request("GET", name), by: admin) }
+                try ask(admin, Request("PING"))
+            }
             scheduler.run(atMostMillis: 520)
         }
         let scale = scenario[.largeValues] ? 10 : 1

@@ -69,13 +69,11 @@ def test_expiries_are_no_saved_writes(cluster):
 
 def test_the_wait_goes_on_while_the_primary_is_seen_to_load(cluster):
     primary, replica, voters = shard_and_voters(cluster, {**SAVES, "cluster-saved-writes-timeout": -1})
-    keys = [key for key, _ in zip(primary.keys(), range(2000), strict=False)]
     cut_off(primary, replica)
-    for key in keys:
-        primary.run("SET", key, "saved")
+    primary.run("SET", next(primary.keys()), "saved")
     primary.stop()
     replica.run("CONFIG", "SET", "masterauth", "")
-    primary.directives = {**dict(primary.directives), "key-load-delay": 100_000, "loading-process-events-interval-bytes": 1024}
+    primary.directives.append(("debug-hold-load", "yes"))
     with cluster.detecting_failures():
         primary.start(wait=False)
         for node in (replica, *voters):

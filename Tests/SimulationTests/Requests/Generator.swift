@@ -86,9 +86,20 @@ struct Generator {
 
     // MARK: Requests
 
-    /// - Parameter isFlood: it repeats one command, as a batch job does.
+    /// - Parameter isFlood: it repeats one command, as a batch job does. Under a limit that is often one that stores more than it sends.
     mutating func beginPipeline(isFlood: Bool) {
-        (flood, latestKey) = (isFlood ? random.pick(templates) : nil, nil)
+        let hasLimit = scenario[.memoryLimit] || scenario[.keyGroup]
+        let growing = hasLimit && random.once(in: 2) ? templates.filter(\.command.mayOutgrowRequest) : []
+        (flood, latestKey) = (isFlood ? random.pick(growing.isEmpty ? templates : growing) : nil, nil)
+    }
+
+    /// Reads back the key that the pipeline has named last.
+    mutating func readBack(_ history: History) -> Request? {
+        guard scenario[.repeatedKeys], flood == nil, let key = latestKey, space.keys[key].family == .string,
+            random.once(in: 3), let read = operation(Self.get, key: key, wallMillis: 0),
+            history.spell([read], &random)
+        else { return nil }
+        return command(read)
     }
 
     /// One request, or WATCH and its transaction. Empty if all spellings of a command are in use.
@@ -110,6 +121,7 @@ struct Generator {
         for _ in 0..<(isTransaction || isScript ? 1 + random.below(4) : 1) {
             let isHot = scenario[.readCopies] && random.once(in: 4)
             let template = isHot ? Self.get : random.pick(templates)
+            let hotKey = latestKey.flatMap { hotKeys.contains($0) ? $0 : nil } ?? random.pick(hotKeys)
             // Such a command is refused there, or asks one shard after the other.
             if template.isForWholeShards, isScript || isTransaction && !template.isChecked { continue }
             operations +=
@@ -132,7 +144,8 @@ struct Generator {
         return [watch, request]
     }
 
-    var hotKey: Int { space.keys.firstIndex { $0.family == .string } ?? 0 }
+    /// They are read so often before a run that they have copies.
+    var hotKeys: [Int] { Array(space.keys.indices.filter { space.keys[$0].family == .string }.prefix(8)) }
 
     /// Stores a string of so many bytes.
     mutating func store(_ key: Int, byteCount: Int, _ history: History) -> Request {
@@ -210,9 +223,11 @@ struct Generator {
         }
         guard !choices.isEmpty else { return nil }
         var key = random.pick(choices)
-        // Applications return to the key that they have just used, and write to the keys that they read most.
-        if scenario[.repeatedKeys], flood == nil, random.once(in: 3) {
-            key = [latestKey, hotKey].compactMap { $0 }.first(where: choices.contains) ?? key
+        // Applications return to the key that they have just used.
+        if scenario[.repeatedKeys], flood == nil, let latestKey, choices.contains(latestKey),
+            random.once(in: 3)
+        {
+            key = latestKey
         }
         latestKey = key
         return key

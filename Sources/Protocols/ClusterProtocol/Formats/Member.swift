@@ -129,6 +129,8 @@ final class Member {
     var pongReceivedAt: Int64?
     var heardAt: Int64?
     var failedAt: Int64?
+    /// When a voter last said that it reaches this member, which this node cannot.
+    var vouchedForAt: Int64?
     var promotedAt: Int64?
     /// When this node last voted for one of its replicas.
     var votedAt: Int64?

@@ -133,7 +133,7 @@ extension ClusterMachine {
     }
 
     /// As in Redis, only the last contact counts, and not how far the replica has come: that decides its rank. A primary that has failed
-    /// takes no writes, so a copy gets no older from then on.
+    /// takes no writes, so a copy gets no older while the others cannot reach that one either.
     private func isRecentEnough(toReplace head: Member) -> Bool {
         if standsWithLoadedCopy { return true }
         guard let silence = replication.millisSinceStream ?? (hasCopy ? replication.millisSinceContact : nil)
@@ -142,7 +142,8 @@ extension ClusterMachine {
                 && rivals(under: head).allSatisfy { $0.heardAt != nil && $0.offset == 0 }
         }
         if options.replicaValidityFactor == 0 || head.wantsToBeReplaced { return true }
-        return (silence - age(head.failedAt ?? now) - options.replicationPingPeriod) / options.nodeTimeout
+        let downSince = max(head.failedAt ?? now, head.vouchedForAt ?? .min)
+        return (silence - age(downSince) - options.replicationPingPeriod) / options.nodeTimeout
             <= options.replicaValidityFactor
     }
 

@@ -162,6 +162,7 @@ extension ClusterMachine {
             return member
         }
         if !member.failureReports.isEmpty { member.failureReports[ObjectIdentifier(sender)] = nil }
+        if member.hasFailed, sender.isVoter, entry.pingSentSeconds == 0 { member.vouchedForAt = now }
         // The sender reaches it and this node does not: perhaps it has moved.
         if member.flags.isUnreachable, hasAddress { move(member, to: entry.address) }
         return nil

@@ -94,15 +94,18 @@ extension CoreState {
         let (mode, isLease) = (call.arguments[2], call.arguments[2].spells("lease"))
         if call.arguments.count != (isLease ? 4 : 3) {
             connections[index].reply.error("ERR wrong number of arguments for 'client|import-source' command")
-        } else if node.region != nil, isLease || mode.spells("on") {
-            connections[index].reply.error("ERR a node of a region takes no writes in import mode")
-        } else if mode.spells("on"), !replication.importMode.isOn {
+        } else if !isLease, !mode.spells("on") {
+            switchFlag(index, call, .importSource)
+        } else if !isLease, !replication.importMode.isOn {
             connections[index].reply.error("ERR Server is not in import mode")
+        } else if connections[index].flags.contains(.restricted), !user(of: index).mayRun(.configSet) {
+            // Its writes pass the limits on sizes, as a primary's do.
+            connections[index].reply.error("NOPERM only a user who may run CONFIG SET can import")
+        } else if node.region != nil || memory.groups.isInUse, !isLease || !call.arguments[3].spells("0") {
+            connections[index].reply.error(
+                "ERR a node of a region, or with limits for key groups, takes no import source")
         } else if !isLease {
             switchFlag(index, call, .importSource)
-        } else if connections[index].flags.contains(.restricted), !user(of: index).mayRun(.configSet) {
-            connections[index].reply.error(
-                "NOPERM only a user who may run CONFIG SET can turn on import mode")
         } else if let millis = Decimal.parse(call.arguments[3]),
             (0...ImportMode.leaseMillisMax).contains(millis)
         {

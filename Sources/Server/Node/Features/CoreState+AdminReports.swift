@@ -18,6 +18,7 @@ extension CoreState {
     /// INFO
     mutating func info(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let sections = InfoSection.chosen(by: call.arguments)
+        if sections.contains(.replication), mayMissOwnWrites(index) { return stopUntilAnswered(index) }
         let endpoint = endpoint(of: index)
         let corePorts = corePorts(for: index)
         return answerWithReport(index, on: sections) { report, reply in

@@ -234,6 +234,7 @@ extension CoreState {
             }
             connections[index].reply.integer(count)
         case .role:
+            if mayMissOwnWrites(index) { return stopUntilAnswered(index) }
             return report(for: index, from: [.first]) {
                 $0.replicationReport()
             } finish: { _, reports, reply in
@@ -313,6 +314,11 @@ extension CoreState {
     }
 
     // MARK: For other features
+
+    /// Whether a client's earlier writes may still be on their way to other cores, so that an offset would not count them.
+    func mayMissOwnWrites(_ index: ConnectionIndex) -> Bool {
+        !connections[index].order.isEmpty && !mayReportInPipeline(index)
+    }
 
     /// Its offset counts all writes that this core has run. The other cores publish theirs before they answer.
     mutating func replicationReport() -> ReplicationReport {

@@ -172,6 +172,8 @@ final class ShardFollower: ShardCopier {
         }
         if needsPurge { try purge() }
         needsPurge = true
+        // The stream that is lost may have changed them.
+        context.hasFunctionChange.store(true, ordering: .relaxed)
         let export = try makeExport(isForRepairs: false)
         var (transfer, isCounted) = (SnapshotTransfer(), false)
         do {

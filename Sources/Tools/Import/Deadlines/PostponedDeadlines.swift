@@ -7,7 +7,7 @@ import Wire
 
 /// How the target is kept from expiring keys by its own clock. The stream lags, so it may still write to a key whose deadline has passed.
 enum DeadlineRule: Sendable {
-    /// No stream follows the copy.
+    /// No stream follows the copy, or the target's user may use neither of the others.
     case asTheyAre
     case importMode
     case postponed
@@ -43,6 +43,28 @@ final class PostponedDeadlines: Sendable {
             return nil
         }
         return Array("\(time - delayMillis)".utf8)
+    }
+
+    /// Why the target's user could not set deadlines right; nil if it can. Changes nothing.
+    static func obstacle(on shard: Layout.Shard, _ options: ImportOptions) throws -> String? {
+        let pipe = try Pipe(toTarget: shard.primary, options)
+        // A server checks permissions before it looks at the slot, and after it knows the command.
+        let probes = [
+            ["SCAN", "0", "COUNT", "1"], ["TYPE", "key"], ["PEXPIRETIME", "key"],
+            ["HSCAN", "key", "0", "COUNT", "1"],
+            ["HPEXPIRETIME", "key", "FIELDS", "1", "field"],
+        ]
+        for probe in probes { pipe.add(probe) }
+        var (left, denied) = (probes[...], [String]())
+        try pipe.exchange(probes.count, {}) { reply in
+            let name = left.removeFirst()[0]
+            guard case .error = reply else { return }
+            let isUnknown = reply.text.hasPrefix("ERR unknown") && name != "HPEXPIRETIME"
+            if isUnknown || reply.text.hasPrefix("NOPERM") && reply.text.contains("command") {
+                denied.append(name)
+            }
+        }
+        return denied.isEmpty ? nil : "the target refuses \(denied.joined(separator: ", "))"
     }
 
     /// Sets all deadlines right, on all primaries at once. It begins again if the target changes meanwhile.

@@ -25,13 +25,19 @@ package struct ImportPlan {
     /// Valkey's `import-mode` on the target; nil if it has none, or does not show it.
     private(set) var isInImportMode: Bool?
 
+    /// Set if deadlines cannot be postponed.
+    private(set) var deadlineWarning: String?
+
+    var ruleWithoutImportMode: DeadlineRule {
+        method == .replication && deadlineWarning == nil ? .postponed : .asTheyAre
+    }
     var targetKeyCount: Int { target.sum { $0.keyCount(in: options.filledDatabase) } }
     var fits: Bool { byteCount <= roomBytes ?? .max }
     /// A target in import mode evicts nothing.
     var triesImportMode: Bool {
         method == .replication && (target.isCoronet || isInImportMode != nil) && (fits || !target.mayEvict)
     }
-    package var mayPostponeDeadlines: Bool { method == .replication }
+    package var mayPostponeDeadlines: Bool { ruleWithoutImportMode == .postponed }
     /// The import changes a directive of the target, which stays if it is killed.
     package var needsGuard: Bool { triesImportMode && isInImportMode == false }
 
@@ -124,7 +130,18 @@ package struct ImportPlan {
     }
 
     private mutating func surveyTarget() throws {
-        if !target.isCoronet, method == .replication {
+        if method == .replication,
+            let obstacle = try PostponedDeadlines.obstacle(on: target.shards[0], options)
+        {
+            deadlineWarning =
+                "\(obstacle), so without import mode it expires keys during the import, and a key that is written as it expires may lose its TTL or older contents"
+            warnings += [deadlineWarning].compactMap { $0 }
+        }
+        if !target.isCoronet, method == .replication,
+            try options.target.makeClient().request(
+                ["CLIENT", "IMPORT-SOURCE", "OFF"], on: target.shards[0].primary
+            ).text == "OK"
+        {
             isInImportMode = try ImportModeKeeper.isConfigured(
                 at: target.shards[0].primary, options.target.makeClient())
             if isInImportMode == true {

@@ -81,7 +81,7 @@ package final class Importer {
         context.note("Copying again, because \(reason).")
         stop(workers)
         endImportMode()
-        context.deadlineRule.withLock { $0 = .postponed }
+        context.deadlineRule.withLock { [plan] in $0 = plan.ruleWithoutImportMode }
         mustStartOver = true
     }
 
@@ -101,10 +101,8 @@ package final class Importer {
         if plan.triesImportMode {
             keeper = try ImportModeKeeper(options.target, layout, leavesOn: plan.isInImportMode == true)
         }
-        if plan.method == .replication {
-            let rule: DeadlineRule = keeper == nil ? .postponed : .importMode
-            context.deadlineRule.withLock { $0 = rule }
-        }
+        let rule = keeper == nil ? plan.ruleWithoutImportMode : .importMode
+        context.deadlineRule.withLock { $0 = rule }
         try startAll(emptying: options.replaces)
         while true {
             usleep(Self.pollMicros)
@@ -405,6 +403,9 @@ package final class Importer {
             lines.append(
                 "Warning: the target has evicted \(counted(evictedCount, "key")); raise maxmemory to keep all."
             )
+        }
+        if let warning = plan.deadlineWarning, context.deadlineRule.withLock({ $0 == .asTheyAre }) {
+            lines.append("Warning: \(warning).")
         }
         let (conflicts, unreadable) = (context.listings.conflictCount, total(\.unreadableCount))
         if conflicts > 0 {
