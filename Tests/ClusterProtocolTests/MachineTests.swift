@@ -204,6 +204,26 @@ private final class Fixture {
         #expect(replica.machine.cannotStand == isReached)
     }
 
+    @Test(arguments: [
+        (starts: 1, isCoronet: true), (starts: 100, isCoronet: true), (starts: 0, isCoronet: false),
+    ])
+    func aVoterWaitsOnlyForALoadThatGoesOn(starts: Int64, isCoronet: Bool) throws {
+        let voter = try Fixture("b")
+        (voter.machine.options.nodeTimeout, voter.machine.options.savedWritesTimeout) = (2000, 20_000)
+        try voter.hear(.pong, from: "a") { ($0.stopsWithData, $0.offset) = (true, 60) }
+        try voter.hear(.pong, from: "d") { ($0.isCoronet, $0.offset) = (isCoronet, 50) }
+        try voter.fail("a")
+        let (head, replica) = try (voter.member("a"), voter.member("d"))
+        #expect(voter.machine.isWithheld(replica, under: head))
+        // A Redis replica would be too old after 22 s.
+        for second in 0..<Int64(isCoronet ? 30 : 12) {
+            voter.machine.now += 1000
+            guard starts > 0 else { continue }
+            try voter.hear(.pong, from: "a") { ($0.restartFlags, $0.offset) = (.loading, second % starts) }
+        }
+        #expect(voter.machine.isWithheld(replica, under: head) == (starts == 1))
+    }
+
     @Test func aRestartedPrimaryYieldsOnlyToAReplicaWithData() throws {
         for offset: Int64 in [0, 7] {
             let primary = try Fixture("b", hasData: false)

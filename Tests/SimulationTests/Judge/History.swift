@@ -150,8 +150,11 @@ final class History {
         let removal = Request(.removal(key: key, database: database, deadline: deadline))
         removal.ranAt = nextEvent()
         removals.append(removal)
+        let finder = deadline != nil && scheduler.running?.owedNanos ?? 0 > 0 ? running : nil
         if let deadline {
-            if deadline.rawValue >= clockRange(since: (scheduler.monotonic, scheduler.wallMillis)).upperBound
+            // A command sees deadlines at its own time, which it may have got before the clock was set back.
+            if deadline.rawValue
+                >= clockRange(since: finder?.sent ?? (scheduler.monotonic, scheduler.wallMillis)).upperBound
             {
                 report(
                     Finding(
@@ -161,9 +164,7 @@ final class History {
             expired[key] = (deadline, scheduler.monotonic)
         }
         // The command that has found it expired comes after it.
-        insert(
-            removal, before: deadline != nil && scheduler.running?.owedNanos ?? 0 > 0 ? running : nil, on: key
-        )
+        insert(removal, before: finder, on: key)
     }
 
     /// Adds a removal to a key's history: at the end, or before the request that is there.

@@ -172,7 +172,7 @@ enum KeyReceiver {
         guard shard.find(call, key: 3, .alter) != nil else { throw incomplete }
         guard replaces || shard.write(call) == nil else { throw .busyKey }
         let key = call.key.copied()
-        if ttl != 0, due <= call.now.rawValue {
+        if ttl != 0, call.isOver(UnixMillis(rawValue: due), on: shard) {
             _ = run("DEL", [key], call, on: &shard, effects: &effects)
             return reply.ok()
         }

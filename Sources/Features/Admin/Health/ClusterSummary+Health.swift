@@ -47,7 +47,8 @@ extension SlotOutage {
         case .neverSynced: "\(failure) its replicas have not synced with it"
         case .copyIsTooOld:
             "\(failure) its replicas had been out of sync for longer than cluster-replica-validity-factor allows"
-        case .notElectedYet: "\(failure) its replica \(replica) has not been elected yet"
+        case .notElectedYet:
+            "\(failure) its replica \(replica) has not been elected yet (Redis, Valkey and Coronet 0.4.0 never are with a copy that is too old, nor 0.4.0 without all saved writes)"
         }
     }
 

@@ -123,7 +123,7 @@ extension ClusterMachine {
     }
 
     private func mayReplace(_ head: Member) -> Bool {
-        !options.neverFailsOver && !mustWait(for: head, at: advertisedOffset)
+        !options.neverFailsOver && !mustWait(myself, for: head, at: advertisedOffset)
             && isRecentEnough(toReplace: head)
     }
 

@@ -54,7 +54,7 @@ extension ClusterMachine {
         if willing.isEmpty {
             cause = .failoverIsOff
         } else if willing.allSatisfy({ isWithheld($0, under: head) }) {
-            let left = head.savedWrites?.announcedAt.map { options.savedWritesTimeout - age($0) } ?? 0
+            let left = head.savedWrites?.announcedAt.map { waitMillis(of: best) - age($0) } ?? 0
             cause =
                 isLoading(head)
                 ? .loadingSavedWrites : .savedWrites(secondsLeft: left > 0 ? left / 1000 + 1 : nil)

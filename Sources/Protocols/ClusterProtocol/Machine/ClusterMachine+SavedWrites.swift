@@ -6,6 +6,8 @@ struct SavedWrites: Equatable {
     var announcedAt: Int64?
     /// When the primary was last seen to load those files, or to compare them with its replicas' data.
     var seenAt: Int64?
+    /// The processes of it that were seen to load. One that fails again and again is not waited for.
+    var loads: Set<Int64> = []
     /// When a voter last refused this replica because of them.
     var refusedAt: Int64?
 }
@@ -37,30 +39,53 @@ extension ClusterMachine {
 
     // MARK: A primary that loads
 
+    private static var loadsMax: Int { 3 }
+
     /// Before the start. A replica answers, so that a restarted primary waits for it. A primary that answered would not be replaced,
     /// so it does that only for members that ask whether it is loading.
     func answerWhileLoading(_ message: BusMessage, on link: LinkID) {
         guard myself.isReplica || message.asksIfLoading else { return close(link) }
-        if message.kind == .ping { send(heartbeat(.pong, forCoronet: message.isCoronet), on: link) }
+        guard message.kind == .ping else { return }
+        var answer = heartbeat(.pong, forCoronet: message.isCoronet)
+        if myself.isPrimary {
+            // In place of an offset, what tells this process from the next.
+            firstAskedAt = firstAskedAt ?? now + wallOffset
+            answer.offset = firstAskedAt ?? 0
+        }
+        send(answer, on: link)
     }
 
     /// Whether a message is that answer. It is no sign of life, and the next link asks again.
     func takeAnswerOfLoadingPrimary(_ message: BusMessage, on link: LinkID) -> Bool {
         guard message.restartFlags.contains(.loading), message.primaryID == nil else { return false }
-        byID[message.sender]?.savedWrites?.seenAt = now
+        if let sender = byID[message.sender], var saved = sender.savedWrites {
+            if saved.loads.count < Self.loadsMax { saved.loads.insert(message.offset) }
+            if saved.loads.contains(message.offset) { saved.seenAt = now }
+            sender.savedWrites = saved
+        }
         close(link)
         return true
     }
 
     // MARK: Waiting
 
+    /// How long a replica waits for saved writes; negative for no limit. Redis and Valkey let their copy age meanwhile, and try only every
+    /// four node timeouts, so their wait ends while they may still stand.
+    func waitMillis(of replica: Member) -> Int64 {
+        guard replica !== myself, !replica.isCoronet, options.savedWritesTimeout > 0 else {
+            return options.savedWritesTimeout
+        }
+        return min(
+            options.savedWritesTimeout,
+            max(1, min(options.replicaValidityFactor - 5, 1 << 20)) * options.nodeTimeout)
+    }
+
     /// Whether a replica at this offset must wait for its primary. A validity factor of 0 asks for a failover at any cost.
-    func mustWait(for head: Member, at offset: Int64) -> Bool {
+    func mustWait(_ replica: Member, for head: Member, at offset: Int64) -> Bool {
         guard let saved = head.savedWrites, let since = saved.announcedAt, offset < saved.offset,
-            options.replicaValidityFactor != 0, options.savedWritesTimeout != 0
+            options.replicaValidityFactor != 0, case let limit = waitMillis(of: replica), limit != 0
         else { return false }
-        return options.savedWritesTimeout < 0 || age(since) < options.savedWritesTimeout
-            || isLoading(head)
+        return limit < 0 || age(since) < limit || isLoading(head)
     }
 
     func isLoading(_ head: Member) -> Bool { age(head.savedWrites?.seenAt) < max(options.nodeTimeout, 2000) }
@@ -69,7 +94,7 @@ extension ClusterMachine {
     /// have been cut off from its primary.
     func withholdsVote(from candidate: Member, of head: Member, at offset: Int64, on link: LinkID) -> Bool {
         guard let saved = head.savedWrites, offset < saved.offset else { return false }
-        let isWithheld = mustWait(for: head, at: offset)
+        let isWithheld = mustWait(candidate, for: head, at: offset)
         guard candidate.isCoronet else { return isWithheld }
         var answer = heartbeat(.pong, forCoronet: true)
         if case .heartbeat(var body) = answer.body {
@@ -88,8 +113,8 @@ extension ClusterMachine {
 
     /// Whether saved writes keep this replica, at the offset that it has announced, from being elected.
     func isWithheld(_ replica: Member, under head: Member) -> Bool {
-        guard replica === myself else { return mustWait(for: head, at: replica.offset) }
-        return mustWait(for: head, at: advertisedOffset)
+        guard replica === myself else { return mustWait(replica, for: head, at: replica.offset) }
+        return mustWait(myself, for: head, at: advertisedOffset)
             || age(head.savedWrites?.refusedAt) < electionRetryTime
     }
 

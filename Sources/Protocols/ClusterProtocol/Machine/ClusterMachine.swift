@@ -64,6 +64,8 @@ package final class ClusterMachine {
     package var savedOffset: Int64?
     /// What it has last told the others of that.
     var announcedStop: (offset: Int64, at: Int64)?
+    /// When a member first asked this primary whether it is loading, on the wall clock.
+    var firstAskedAt: Int64?
     var recovery: Recovery? { didSet { if (oldValue == nil) != (recovery == nil) { viewVersion += 1 } } }
     /// Where replication has been told to connect.
     var followed: MemberAddress?

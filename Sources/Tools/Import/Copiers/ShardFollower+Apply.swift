@@ -130,7 +130,9 @@ extension ShardFollower {
         // The shard is importing that slot. It is copied when the shard owns it.
         guard isOwn[slot], isEachCurrent || keys.count > 1 else { return }
         let (written, read) = command.divide(keys, of: arguments)
-        guard isEachCurrent, command != .restorePiece, !command.readsUndeclaredKeys(arguments) else {
+        let time = StreamDeadline(of: command, arguments)
+        guard isEachCurrent, time != .other, command != .restorePiece, !command.readsUndeclaredKeys(arguments)
+        else {
             for key in written where aheadUntil[arguments[key].copied()] ?? -1 < end {
                 writer.doubts.insert(arguments[key].copied())
             }
@@ -143,12 +145,12 @@ extension ShardFollower {
             return try restore(arguments)
         }
         let needed =
-            writer.rule == .postponed && mayEvict ? command.keysBuiltOn(written, read, of: arguments) : []
+            writer.rule != .importMode && mayEvict ? command.keysBuiltOn(written, read, of: arguments) : []
         if !needed.isEmpty, !knowsOfEvictions {
             for key in written { uncheckedKeys.insert(arguments[key].copied()) }
         }
         let checks = knowsOfEvictions && !needed.isEmpty
-        let deadline = try postponedDeadline(of: command, arguments)
+        let deadline = try postponed(time, of: command, arguments)
         try writer.add(
             keys: written, reading: read, of: arguments, slot: slot,
             expecting: checks ? .existed(needed.count) : .success
@@ -178,10 +180,10 @@ extension ShardFollower {
         }
     }
 
-    private func postponedDeadline(of command: CommandID, _ arguments: Arguments) throws -> (
-        place: Int, time: Int64
-    )? {
-        guard writer.rule == .postponed, let place = command.placeOfDeadline(in: arguments),
+    private func postponed(_ deadline: StreamDeadline, of command: CommandID, _ arguments: Arguments) throws
+        -> (place: Int, time: Int64)?
+    {
+        guard writer.rule == .postponed, case .absolute(let place) = deadline,
             let time = Decimal.parse(arguments[place])
         else { return nil }
         let isOfField = command == .hpexpireat || command == .hsetex || command == .hgetex

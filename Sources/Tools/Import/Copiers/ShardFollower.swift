@@ -10,6 +10,8 @@ import Wire
 final class ShardFollower: ShardCopier {
     /// So many copies that never catch up end the import.
     private static let copiesMax = 5
+    /// How long the primary stays in the place of a replica that could not take it.
+    private static let shunMillis: UInt64 = 600_000
     /// The most entries of `aheadUntil`. The source's buffer for a replica is usually full long before.
     private static let aheadKeysMax = 4_000_000
 
@@ -74,7 +76,7 @@ final class ShardFollower: ShardCopier {
             defer { (link, isStreaming) = (nil, false) }
             let pipe = try synchronize()
             noteContact()
-            (isStreaming, attempts) = (true, 0)
+            (isStreaming, attempts, nextLooks[pipe.address]) = (true, 0, nil)
             sendSignOfLife()
             try stream(from: pipe)
         }
@@ -147,7 +149,7 @@ final class ShardFollower: ShardCopier {
         return shard.replicas.first { replica in
             guard now >= nextLooks[replica] ?? .past else { return false }
             // One that cannot be reached from here would hold up the stream at each look.
-            nextLooks[replica] = now.advanced(byMillis: 600_000)
+            nextLooks[replica] = now.advanced(byMillis: Self.shunMillis)
             guard
                 let text = try? options.source[0].makeClient(timeoutSeconds: 1).run(
                     ["INFO", "replication"], on: replica)
@@ -226,7 +228,10 @@ final class ShardFollower: ShardCopier {
             if SystemClock.monotonic >= nextReview {
                 nextReview = SystemClock.monotonic.advanced(byMillis: 500)
                 nextServer = try replicaToReturnTo(from: pipe.address)
-                if nextServer != nil { return }
+                if let nextServer {
+                    // Until it has served the stream. One that refuses PSYNC is not tried again soon.
+                    return nextLooks[nextServer] = SystemClock.monotonic.advanced(byMillis: Self.shunMillis)
+                }
             }
             let count = try pipe.poll(idle)
             try pace(byteCount: count)

@@ -1,5 +1,4 @@
 import ClusterAdmin
-import Commands
 import Glibc
 import Reactor
 import Synchronization
@@ -37,13 +36,7 @@ final class PostponedDeadlines: Sendable {
 
     var areInUse: Bool { hasAny.load(ordering: .relaxed) }
 
-    /// Nil unless the reply to PEXPIRETIME is a postponed deadline.
-    private static func original(of reply: Reply) -> [UInt8]? {
-        guard case .integer(let time) = reply, (delayMillis..<2 * delayMillis).contains(time) else {
-            return nil
-        }
-        return Array("\(time - delayMillis)".utf8)
-    }
+    private static func isPostponed(_ time: Int64) -> Bool { time >= delayMillis && time < 2 * delayMillis }
 
     /// Why the target's user could not set deadlines right; nil if it can. Changes nothing.
     static func obstacle(on shard: Layout.Shard, _ options: ImportOptions) throws -> String? {
@@ -111,22 +104,46 @@ final class PostponedDeadlines: Sendable {
         if let error = failure.error.withLock({ $0 }) { throw error }
     }
 
+    /// Each page of keys takes two round trips. Its new deadlines travel with the next SCAN.
     private static func restore(through pipe: Pipe, fields: Bool) throws {
-        var cursor = Optional("0")
+        var (cursor, changeCount) = (Optional("0"), 0)
         while let from = cursor {
-            let (keys, next) = try pipe.scan(from: from) {}
+            pipe.add(["SCAN", from, "COUNT", "1000"])
+            _ = try readNumbers(changeCount, from: pipe)
+            let (keys, next) = try pipe.readScan {}
             if fields {
                 let types = try ask(pipe, keys.map { [word("TYPE"), $0] })
                 try restoreFields(of: zip(keys, types).filter { $1.text == "hash" }.map(\.0), through: pipe)
             }
-            let times = try ask(pipe, keys.map { [word("PEXPIRETIME"), $0] })
-            try ask(
-                pipe,
-                zip(keys, times).compactMap { key, time in
-                    original(of: time).map { [word("PEXPIREAT"), key, $0] }
-                })
+            for key in keys {
+                pipe.output.buffer.append("*2\r\n$11\r\nPEXPIRETIME\r\n" as StaticString)
+                pipe.output.bulk(key.span.raw)
+            }
+            changeCount = 0
+            for (key, time) in zip(keys, try readNumbers(keys.count, from: pipe)) where isPostponed(time) {
+                pipe.output.buffer.append("*3\r\n$9\r\nPEXPIREAT\r\n" as StaticString)
+                pipe.output.bulk(key.span.raw)
+                pipe.output.bulk(integer: time - delayMillis)
+                changeCount += 1
+            }
             cursor = next
         }
+        _ = try readNumbers(changeCount, from: pipe)
+    }
+
+    /// Sends what has been added, and reads so many replies.
+    private static func readNumbers(_ count: Int, from pipe: Pipe) throws -> [Int64] {
+        var numbers: [Int64] = []
+        let address = pipe.address
+        try pipe.flush()
+        try pipe.read(count, {}) { reply in
+            let line = reply.extracting(1..<reply.byteCount - 2)
+            guard reply.byte(at: 0) == UInt8(ascii: ":"), let number = Decimal.parse(line) else {
+                throw Pipe.failure(line.text, of: "a deadline", on: address)
+            }
+            numbers.append(number)
+        }
+        return numbers
     }
 
     private static func restoreFields(of hashes: [[UInt8]], through pipe: Pipe) throws {
@@ -152,7 +169,8 @@ final class PostponedDeadlines: Sendable {
             var changes: [[[UInt8]]] = []
             for case (let page, .array(let times)) in zip(pages, try ask(pipe, questions)) {
                 for (field, time) in zip(page.fields, times) {
-                    guard let deadline = original(of: time) else { continue }
+                    guard case .integer(let late) = time, isPostponed(late) else { continue }
+                    let deadline = word("\(late - delayMillis)")
                     changes.append([word("HPEXPIREAT"), page.key, deadline, word("FIELDS"), word("1"), field])
                 }
             }
@@ -174,24 +192,5 @@ final class PostponedDeadlines: Sendable {
             replies.append(reply)
         }
         return replies
-    }
-}
-
-extension CommandID {
-    /// Where a write of a replication stream has its deadline. Servers send those in milliseconds since 1970.
-    func placeOfDeadline(in arguments: Arguments) -> Int? {
-        let first: Int
-        switch self {
-        case .pexpireat, .hpexpireat: return 2
-        case .set: first = 3
-        case .getex, .increx, .hsetex, .hgetex: first = 2
-        case .msetex: first = 2 + 2 * min(max(0, Int(arguments[1].text) ?? 0), arguments.count)
-        default: return nil
-        }
-        for index in stride(from: first, to: arguments.count - 1, by: 1) {
-            if arguments[index].spells("fields") { break }
-            if arguments[index].spells("pxat") { return index + 1 }
-        }
-        return nil
     }
 }

@@ -33,9 +33,10 @@ package struct ImportPlan {
     }
     var targetKeyCount: Int { target.sum { $0.keyCount(in: options.filledDatabase) } }
     var fits: Bool { byteCount <= roomBytes ?? .max }
-    /// A target in import mode evicts nothing.
+    /// A target in import mode evicts and expires nothing, in any database.
     var triesImportMode: Bool {
         method == .replication && (target.isCoronet || isInImportMode != nil) && (fits || !target.mayEvict)
+            && target.shards.allSatisfy { $0.databases.allSatisfy { $0 == options.filledDatabase } }
     }
     package var mayPostponeDeadlines: Bool { ruleWithoutImportMode == .postponed }
     /// The import changes a directive of the target, which stays if it is killed.

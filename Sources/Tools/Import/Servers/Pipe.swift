@@ -72,6 +72,7 @@ final class Pipe {
     }
 
     func flush() throws {
+        guard !output.buffer.isEmpty else { return }
         let bytes = output.buffer.bytes.copied()
         output.buffer.removeAll(keepingCapacity: bytes.count <= 4 << 20)
         try send(bytes)
@@ -166,8 +167,16 @@ final class Pipe {
 
     /// One step of a SCAN; the next cursor is nil at its end.
     func scan(from cursor: String, _ idle: Idle) throws -> (keys: [[UInt8]], next: String?) {
-        guard case .array(let items) = try run(["SCAN", cursor, "COUNT", "500"], nil, idle), items.count == 2,
-            case .array(let keys) = items[1]
+        add(["SCAN", cursor, "COUNT", "500"])
+        return try readScan(idle)
+    }
+
+    /// The reply to a SCAN that has been added.
+    func readScan(_ idle: Idle) throws -> (keys: [[UInt8]], next: String?) {
+        var answer = Reply.null
+        try exchange(1, idle) { answer = $0 }
+        if case .error = answer { throw Self.failure(answer.text, of: "SCAN", on: address) }
+        guard case .array(let items) = answer, items.count == 2, case .array(let keys) = items[1]
         else { throw ImportError("\(address): unexpected reply to SCAN") }
         return (keys.compactMap(\.bytes), items[0].text == "0" ? nil : items[0].text)
     }
