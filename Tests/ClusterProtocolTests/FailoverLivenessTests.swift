@@ -90,6 +90,7 @@ private final class Failures {
         for replica in simulation.nodes where replica.me.isReplica {
             let stage = Stage.allCases[random.below(Stage.allCases.count)]
             data[replica.ip]?.stage = stage
+            if stage == .cutOff { data[replica.ip]?.offset -= Int64(100 * random.below(4)) }
             if stage == .gone { simulation.stop(replica, as: .silent) }
         }
         for primary in scenario.primaries {
@@ -177,6 +178,10 @@ private final class Failures {
             return
         }
         outage.successor = owner
+        if owner.ip != ip {
+            let best = replicas(of: outage).map { data[$0.ip]?.offset ?? 0 }.max() ?? 0
+            #expect(data[owner.ip]?.offset ?? 0 >= best, "a less complete replica has taken over")
+        }
         guard owner.ip != ip, let saved = outage.savedOffset, data[owner.ip]?.offset ?? 0 < saved else {
             return
         }

@@ -41,6 +41,15 @@ package struct ReplicationReport: Sendable {
 
     static let noID = String(repeating: "0", count: 40)
 
+    /// A primary's report, after its stream has grown.
+    package func advanced(to newOffset: Int64) -> ReplicationReport {
+        guard primary == nil, newOffset > offset else { return self }
+        var report = self
+        report.offset = newOffset
+        report.backlog = backlog.map { $0.lowerBound...$0.upperBound + newOffset - offset }
+        return report
+    }
+
     package func writeRole(to reply: inout ReplyWriter) {
         if let primary {
             reply.array(5)

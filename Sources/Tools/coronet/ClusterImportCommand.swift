@@ -122,8 +122,6 @@ struct ClusterImportCommand: ParsableCommand {
             press Ctrl-C, and point the clients at the target once the command has ended with status 0.
             """)
 
-    private static let isInterrupted = Atomic(false)
-
     @Argument(help: "Any node of the target, as HOST:PORT.", transform: { try NodeAddress(parsing: $0) })
     var target: NodeAddress
 
@@ -224,17 +222,20 @@ struct ClusterImportCommand: ParsableCommand {
                 let guardProcess = plan.needsGuard ? try startGuard() : nil
                 defer { guardProcess?.send(SIGKILL) }
                 let warning = plan.mayPostponeDeadlines ? " Its keys may never expire." : ""
-                Terminal.sayOnInterrupt("Interrupted. \(advice)\(warning)")
-                if follow {
-                    for number in [SIGINT, SIGTERM] {
-                        signal(number) { _ in Self.isInterrupted.store(true, ordering: .relaxed) }
+                let interrupts = ImportInterrupts(follows: follow)
+                do {
+                    try Importer(plan, report: report).run {
+                        try interrupts.asksToFinish {
+                            Terminal.sayOnInterrupt("Interrupted. \(advice)\(warning)")
+                        }
                     }
-                }
-                try Importer(plan, report: report).run {
-                    guard Self.isInterrupted.load(ordering: .relaxed) else { return false }
+                } catch let abort as ImportInterrupts.Abort {
+                    guardProcess?.send(SIGKILL)
                     Terminal.sayOnInterrupt(
-                        "Interrupted. The target may lack writes of the source.\(warning)")
-                    return true
+                        "Interrupted. \(abort.wasFinishing ? "The target may lack writes of the source." : advice)"
+                    )
+                    raise(abort.signal)
+                    throw ExitCode.failure
                 }
                 advice = ""
                 Terminal.sayOnInterrupt("Interrupted. The import is complete.")

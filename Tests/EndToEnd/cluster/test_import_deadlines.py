@@ -1,5 +1,6 @@
 """The target of an import neither expires nor recreates a key on its own, and behaves as usual once the import has ended."""
 
+import signal
 import time
 
 import pytest
@@ -92,20 +93,28 @@ def test_the_target_is_held_during_the_import_and_has_the_true_deadlines_after_i
 
 def test_deadlines_that_are_centuries_away_on_the_source_reach_redis_as_they_are(start):
     source, target = pair(start, "redis8")
-    deadlines = [DEADLINE + centuries * CENTURY_MILLIS for centuries in (1, 3, 9, 30, 80)]
+    deadlines = [DEADLINE + centuries * CENTURY_MILLIS for centuries in (1, 3, 9, 15, 30, 80)]
     run(source, *(f"SET key{each} 1 PXAT {each}" for each in [*deadlines, 2**63 - 1]))
-    run(source, *(f"HSETEX hash PXAT {each} FIELDS 1 {each} 1" for each in deadlines[:3]))
+    run(source, *(f"HSETEX hash PXAT {each} FIELDS 1 {each} 1" for each in deadlines[:4]))
     with following(target, source) as tool:
         tool.wait_until_caught_up()
         tool.finish()
     assert_same(digest(source), digest(target))
 
 
-def test_a_deadline_that_looks_like_one_that_was_put_off_stops_an_import_into_redis(start):
+@pytest.mark.parametrize("signals", [[signal.SIGHUP], [signal.SIGINT, signal.SIGINT]], ids=["hangup", "twice"])
+def test_an_import_that_is_aborted_sets_the_deadlines_right(start, signals):
     source, target = pair(start, "redis8")
-    run(source, f"SET key 1 PXAT {DEADLINE + 15 * CENTURY_MILLIS}")
+    run(source, *TIMED)
     with following(target, source) as tool:
-        assert "only into a target with import mode" in tool.end(1)
+        tool.wait_until_caught_up()
+        # It cannot finish while the source is away.
+        with frozen(source):
+            for number in signals:
+                tool.process.send_signal(number)
+                tool.wait_until(lambda: tool.events("finishing") or tool.process.poll() is not None)
+            tool.end(-signals[-1])
+    assert run(target, *DEADLINES) == [DEADLINE, (DEADLINE, -1)]
 
 
 @pytest.mark.parametrize("kind", [pytest.param("coronet", marks=pytest.mark.long), "valkey"])

@@ -5,7 +5,7 @@ struct Election {
     /// The groups that `startAt` leaves time for, and the earliest start if there were none.
     var groupsAhead = 0
     var earliestStart: Int64 = 0
-    /// A replica of another group has asked for votes in this epoch or a later one.
+    /// A replica that need not go first has asked for votes in this epoch or a later one.
     var isContested = false
     /// How long a contested election waits for its votes. It doubles with each attempt, in case the voters are merely slow.
     var patience: Int64 = 1000
@@ -101,14 +101,16 @@ extension ClusterMachine {
     }
 
     /// A primary votes once per epoch and never in a past one, so another group's request may have cost this replica its majority.
+    /// So may that of a less complete replica, while both are refused.
     func noteRivalElection(_ request: BusMessage) {
-        guard let epoch = election?.epoch, request.currentEpoch >= epoch,
-            request.primaryID != myself.primaryID
-        else { return }
-        election?.isContested = true
+        guard let epoch = election?.epoch, request.currentEpoch >= epoch else { return }
+        let isRefused = primary(of: myself)?.savedWrites?.refusedAt != nil
+        if request.primaryID != myself.primaryID || isRefused && request.offset < advertisedOffset {
+            election?.isContested = true
+        }
     }
 
-    private func rivals(under head: Member) -> [Member] {
+    func rivals(under head: Member) -> [Member] {
         replicas(of: head).filter { $0 !== myself && !$0.hasFailed && !$0.flags.has(.noFailover) }
     }
 

@@ -8,7 +8,7 @@ struct SavedWrites: Equatable {
     var seenAt: Int64?
     /// The processes of it that were seen to load. One that fails again and again is not waited for.
     var loads: Set<Int64> = []
-    /// When a voter last refused this replica because of them.
+    /// When a vote was last refused because of them: to this replica, or by this voter.
     var refusedAt: Int64?
 }
 
@@ -94,7 +94,9 @@ extension ClusterMachine {
     /// have been cut off from its primary.
     func withholdsVote(from candidate: Member, of head: Member, at offset: Int64, on link: LinkID) -> Bool {
         guard let saved = head.savedWrites, offset < saved.offset else { return false }
-        let isWithheld = mustWait(candidate, for: head, at: offset)
+        let waits = mustWait(candidate, for: head, at: offset)
+        if waits { head.savedWrites?.refusedAt = now }
+        let isWithheld = waits || hasBetterCandidate(than: offset, under: head)
         guard candidate.isCoronet else { return isWithheld }
         var answer = heartbeat(.pong, forCoronet: true)
         if case .heartbeat(var body) = answer.body {
@@ -103,6 +105,13 @@ extension ClusterMachine {
         }
         send(answer, on: link)
         return isWithheld
+    }
+
+    /// Ranks order only the first attempts. Replicas that have been refused go on asking, so the first request after the wait may be any
+    /// one's. A more complete replica gets the time for an attempt of its own, which is longest for Redis.
+    private func hasBetterCandidate(than offset: Int64, under head: Member) -> Bool {
+        age(head.savedWrites?.refusedAt) < 3 * electionRetryTime
+            && rivals(under: head).contains { $0.offset > offset && !$0.flags.isUnreachable }
     }
 
     func learn(_ missed: BusMessage.MissedWrites) {

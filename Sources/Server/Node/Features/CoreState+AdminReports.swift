@@ -260,7 +260,7 @@ extension CoreState {
         let nowMicros = SystemClock.wallNanos / 1000
         var info = FeatureInfo()
         if sections.contains(where: { $0.needs.contains(.firstCore) }) {
-            addReplication(cores[0].replication, to: &info)
+            addReplication(withOwnWrites(cores[0].replication), to: &info)
         }
         if sections.contains(where: { $0.needs.contains(.allCores) }) {
             addFeatures(cores, nowMicros: nowMicros, to: &info)

@@ -237,8 +237,8 @@ extension CoreState {
             if mayMissOwnWrites(index) { return stopUntilAnswered(index) }
             return report(for: index, from: [.first]) {
                 $0.replicationReport()
-            } finish: { _, reports, reply in
-                reports[0].writeRole(to: &reply)
+            } finish: { state, reports, reply in
+                state.withOwnWrites(reports[0]).writeRole(to: &reply)
             }
         }
         return .goOn
@@ -322,8 +322,18 @@ extension CoreState {
 
     /// Its offset counts all writes that this core has run. The other cores publish theirs before they answer.
     mutating func replicationReport() -> ReplicationReport {
-        if !journaling.isCollecting, !effects.isInTransaction { publishEffects() }
+        publishOutsideOfStep()
         return replication.report(at: instant)
+    }
+
+    /// The first core's report, with the writes that this core had run but not published when it asked.
+    mutating func withOwnWrites(_ report: ReplicationReport) -> ReplicationReport {
+        publishOutsideOfStep()
+        return report.advanced(to: node.journal.offset)
+    }
+
+    private mutating func publishOutsideOfStep() {
+        if !journaling.isCollecting, !effects.isInTransaction { publishEffects() }
     }
 
     mutating func holdExpiry(_ holds: Bool) {

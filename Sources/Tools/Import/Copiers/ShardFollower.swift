@@ -112,9 +112,16 @@ final class ShardFollower: ShardCopier {
         if position != nil {
             context.note("Copying again, because \(pipe.address) cannot resume its stream.")
         }
+        if offset == 0, hidesOffset { try lengthenStream(of: pipe.address) }
         try takeSnapshot(from: pipe)
         (position, settledOffset) = ((words[1], offset), offset)
         return pipe
+    }
+
+    /// A primary whose stream is empty would take the offset 0 for that of a replica which has caught up. A WAIT that blocks adds a
+    /// request for acknowledgements to the stream. If it is refused, the primary's next PING does that.
+    private func lengthenStream(of primary: NodeAddress) throws {
+        _ = try options.source[0].makeClient().request(["WAIT", "1000", "1"], on: primary)
     }
 
     /// To a replica where there is one. After a failure the next server of the shard has its turn.

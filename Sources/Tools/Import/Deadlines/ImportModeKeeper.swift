@@ -14,6 +14,7 @@ package final class ImportModeKeeper {
             /// Since when its mode has been on without a gap.
             var onSince: Instant?
             var hasTried = false
+            var hasRefused = false
             /// Why its mode could not be ended.
             var failure: String?
         }
@@ -34,14 +35,15 @@ package final class ImportModeKeeper {
     private var primarySince: [String: Instant] = [:]
     private var last: (layout: Layout, at: Instant)
 
-    /// Nil unless all primaries take the mode.
+    /// Nil unless all primaries take the mode, and no replica refuses it.
     init?(_ target: Endpoint, _ layout: Layout, leavesOn: Bool) throws {
         (self.target, isCoronet, self.leavesOn) = (target, layout.isCoronet, leavesOn)
         last = (layout, SystemClock.monotonic)
         try add(layout.members)
         while !members.values.allSatisfy({ $0.member.state.withLock(\.hasTried) }) { usleep(1000) }
         last.at = SystemClock.monotonic
-        guard obstacle(in: layout) == nil else {
+        let isRefused = members.values.contains { $0.member.state.withLock(\.hasRefused) }
+        guard !isRefused, obstacle(in: layout) == nil else {
             _ = end()
             return nil
         }
@@ -110,6 +112,7 @@ package final class ImportModeKeeper {
                 do { wasOn = try turn() } catch { wasOn = try turn() }
                 mayBeOn = mayBeOn || wasOn != nil
                 member.state.withLock {
+                    $0.hasRefused = wasOn == nil
                     $0.onSince =
                         wasOn == nil
                         ? nil : wasOn == true ? $0.onSince ?? SystemClock.monotonic : SystemClock.monotonic

@@ -18,6 +18,10 @@ final class PostponedDeadlines: Sendable {
     /// Twice this is the latest deadline that Redis takes for a field.
     private static let delayMillis: Int64 = 1 << 45
 
+    private static let lookalikesMax = 1_000_000
+
+    /// The source's deadlines that look like postponed ones. They are written as they are.
+    private let lookalikes = Mutex<Set<Int64>>([])
     private let hasAny = Atomic(false)
     private let hasHashes = Atomic(false)
 
@@ -25,8 +29,13 @@ final class PostponedDeadlines: Sendable {
     func postpone(_ deadline: Int64, mayBeOfField: Bool = true) throws -> Int64 {
         guard deadline < 2 * Self.delayMillis else { return deadline }
         guard deadline < Self.delayMillis else {
+            let count = lookalikes.withLock {
+                $0.insert(deadline)
+                return $0.count
+            }
+            guard count > Self.lookalikesMax else { return deadline }
             throw ImportError(
-                "a deadline between the years 3084 and 4199 can be followed only into a target with import mode"
+                "more than \(Self.lookalikesMax) deadlines between the years 3084 and 4199 need a target with import mode"
             )
         }
         hasAny.store(true, ordering: .relaxed)
@@ -36,7 +45,13 @@ final class PostponedDeadlines: Sendable {
 
     var areInUse: Bool { hasAny.load(ordering: .relaxed) }
 
-    private static func isPostponed(_ time: Int64) -> Bool { time >= delayMillis && time < 2 * delayMillis }
+    /// Nil for a deadline that was not postponed.
+    private func original(of time: Int64) -> Int64? {
+        guard time >= Self.delayMillis, time < 2 * Self.delayMillis,
+            !lookalikes.withLock({ $0.contains(time) })
+        else { return nil }
+        return time - Self.delayMillis
+    }
 
     /// Why the target's user could not set deadlines right; nil if it can. Changes nothing.
     static func obstacle(on shard: Layout.Shard, _ options: ImportOptions) throws -> String? {
@@ -93,7 +108,7 @@ final class PostponedDeadlines: Sendable {
             threads.append(
                 try Job(name: "deadlines") {
                     do {
-                        try Self.restore(
+                        try self.restore(
                             through: try Pipe(toTarget: shard.primary, options), fields: looksAtFields)
                     } catch {
                         failure.error.withLock { $0 = error }
@@ -105,7 +120,7 @@ final class PostponedDeadlines: Sendable {
     }
 
     /// Each page of keys takes two round trips. Its new deadlines travel with the next SCAN.
-    private static func restore(through pipe: Pipe, fields: Bool) throws {
+    private func restore(through pipe: Pipe, fields: Bool) throws {
         var (cursor, changeCount) = (Optional("0"), 0)
         while let from = cursor {
             pipe.add(["SCAN", from, "COUNT", "1000"])
@@ -120,10 +135,11 @@ final class PostponedDeadlines: Sendable {
                 pipe.output.bulk(key.span.raw)
             }
             changeCount = 0
-            for (key, time) in zip(keys, try readNumbers(keys.count, from: pipe)) where isPostponed(time) {
+            for (key, time) in zip(keys, try readNumbers(keys.count, from: pipe)) {
+                guard let deadline = original(of: time) else { continue }
                 pipe.output.buffer.append("*3\r\n$9\r\nPEXPIREAT\r\n" as StaticString)
                 pipe.output.bulk(key.span.raw)
-                pipe.output.bulk(integer: time - delayMillis)
+                pipe.output.bulk(integer: deadline)
                 changeCount += 1
             }
             cursor = next
@@ -132,7 +148,7 @@ final class PostponedDeadlines: Sendable {
     }
 
     /// Sends what has been added, and reads so many replies.
-    private static func readNumbers(_ count: Int, from pipe: Pipe) throws -> [Int64] {
+    private func readNumbers(_ count: Int, from pipe: Pipe) throws -> [Int64] {
         var numbers: [Int64] = []
         let address = pipe.address
         try pipe.flush()
@@ -146,7 +162,7 @@ final class PostponedDeadlines: Sendable {
         return numbers
     }
 
-    private static func restoreFields(of hashes: [[UInt8]], through pipe: Pipe) throws {
+    private func restoreFields(of hashes: [[UInt8]], through pipe: Pipe) throws {
         var open = hashes.map { (key: $0, cursor: word("0")) }[...]
         while !open.isEmpty {
             let some = Array(open.prefix(64))
@@ -169,8 +185,8 @@ final class PostponedDeadlines: Sendable {
             var changes: [[[UInt8]]] = []
             for case (let page, .array(let times)) in zip(pages, try ask(pipe, questions)) {
                 for (field, time) in zip(page.fields, times) {
-                    guard case .integer(let late) = time, isPostponed(late) else { continue }
-                    let deadline = word("\(late - delayMillis)")
+                    guard case .integer(let late) = time, let time = original(of: late) else { continue }
+                    let deadline = word("\(time)")
                     changes.append([word("HPEXPIREAT"), page.key, deadline, word("FIELDS"), word("1"), field])
                 }
             }
@@ -178,10 +194,10 @@ final class PostponedDeadlines: Sendable {
         }
     }
 
-    private static func word(_ text: String) -> [UInt8] { Array(text.utf8) }
+    private func word(_ text: String) -> [UInt8] { Array(text.utf8) }
 
     @discardableResult
-    private static func ask(_ pipe: Pipe, _ commands: [[[UInt8]]]) throws -> [Reply] {
+    private func ask(_ pipe: Pipe, _ commands: [[[UInt8]]]) throws -> [Reply] {
         var replies: [Reply] = []
         for command in commands { pipe.add(binary: command) }
         try pipe.exchange(commands.count, {}) { reply in

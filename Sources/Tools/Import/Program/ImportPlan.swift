@@ -22,7 +22,7 @@ package struct ImportPlan {
     /// The import cannot begin with any of these.
     package private(set) var problems: [String] = []
 
-    /// Valkey's `import-mode` on the target; nil if it has none, or does not show it.
+    /// Valkey's `import-mode` on the target; nil if it has none, does not show it, or might store it.
     private(set) var isInImportMode: Bool?
 
     /// Set if deadlines cannot be postponed.
@@ -149,6 +149,11 @@ package struct ImportPlan {
                 warnings.append(
                     "the target is in import mode, and expires no key until you run CONFIG SET import-mode no"
                 )
+            } else if try Pipe(toTarget: target.shards[0].primary, options).isWatchedBySentinel(
+                target.shards[0], {})
+            {
+                // In a failover, Sentinel has the servers write their directives to their files.
+                isInImportMode = nil
             }
         }
         // The two options have been exchanged, or the way back lacks one.

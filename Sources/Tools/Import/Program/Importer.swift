@@ -43,7 +43,8 @@ package final class Importer {
     }
 
     /// - Parameter isAskedToFinish: ends `--follow` once the source is quiet and the target has all of its writes.
-    package func run(isAskedToFinish: () -> Bool) throws {
+    ///   If it throws, the import ends at once, and the target gets its deadlines.
+    package func run(isAskedToFinish: () throws -> Bool) throws {
         do {
             try copy(isAskedToFinish: isAskedToFinish)
             try compareKeyCounts()
@@ -85,7 +86,7 @@ package final class Importer {
         mustStartOver = true
     }
 
-    private func copy(isAskedToFinish: () -> Bool) throws {
+    private func copy(isAskedToFinish: () throws -> Bool) throws {
         // The question may have taken long.
         let layout = try target.read()
         if !options.isFromMemcached, !options.replaces,
@@ -106,7 +107,7 @@ package final class Importer {
         try startAll(emptying: options.replaces)
         while true {
             usleep(Self.pollMicros)
-            if finishingSince == nil, options.follows, isAskedToFinish() {
+            if try isAskedToFinish(), finishingSince == nil {
                 finishingSince = SystemClock.monotonic
                 report(
                     ImportEvent(
@@ -403,6 +404,16 @@ package final class Importer {
             lines.append(
                 "Warning: the target has evicted \(counted(evictedCount, "key")); raise maxmemory to keep all."
             )
+        }
+        let isOverfull = context.target.withLock { target in
+            target.mayEvict
+                && target.shards.contains {
+                    (1..<max(1, $0.number("used_memory"))).contains($0.number("maxmemory"))
+                }
+        }
+        if evictedCount == 0, isOverfull {
+            lines.append(
+                "Warning: the target is above its maxmemory, and will evict keys; raise it to keep all.")
         }
         if let warning = plan.deadlineWarning, context.deadlineRule.withLock({ $0 == .asTheyAre }) {
             lines.append("Warning: \(warning).")
