@@ -224,6 +224,19 @@ private final class Fixture {
         #expect(voter.machine.isWithheld(replica, under: head) == (starts == 1))
     }
 
+    @Test(arguments: [false, true])
+    func aForcedRequestEndsTheWaitUnlessValkeyMayHaveSentItByItself(isValkey: Bool) throws {
+        let voter = try Fixture("b")
+        voter.machine.options.savedWritesTimeout = 20_000
+        try voter.hear(.pong, from: "a") { ($0.stopsWithData, $0.offset) = (true, 60) }
+        try voter.fail("a")
+        try voter.hear(.voteRequest, from: "d") {
+            ($0.isCoronet, $0.isForced, $0.offset) = (false, true, 50)
+            if isValkey { $0.flags.insert(.hasFailedPrimary) }
+        }
+        #expect(voter.sent(.vote) == (isValkey ? 0 : 1))
+    }
+
     @Test func aRestartedPrimaryYieldsOnlyToAReplicaWithData() throws {
         for offset: Int64 in [0, 7] {
             let primary = try Fixture("b", hasData: false)

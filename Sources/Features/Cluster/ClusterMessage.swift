@@ -79,6 +79,8 @@ package enum ClusterRequest: Equatable {
 
 /// What the machine needs to know of the node before each event.
 package struct ClusterInputs {
+    package static var beyondAllOffsets: Int64 { ClusterMachine.beyondAllOffsets }
+
     package var moment: Moment
     /// The data has been loaded.
     package var isServing = false

@@ -67,6 +67,26 @@ def test_expiries_are_no_saved_writes(cluster):
     assert replica.run("GET", kept) == b"1"
 
 
+def test_a_primary_that_has_had_no_replica_since_a_crash_is_waited_for(cluster):
+    primary, replica, voters = shard_and_voters(cluster, {"appendonly": "yes", "appendfsync": "always"})
+    key = next(iter(primary.keys()))
+    assert primary.run("SET", key, 1) and primary.run("WAIT", 1, 30_000) == 1
+    cut_off(primary, replica)
+    primary.run("SET", key, 2)
+    primary.kill()
+    primary.start()
+    eventually(lambda: b"cluster_state:ok" in primary.run("CLUSTER", "INFO"), "the primary does not serve again")
+    primary.run("SET", key, 3)
+    primary.stop()
+    with cluster.detecting_failures():
+        for node in voters:
+            wait_for_condition(node, "failover_withheld")
+        primary.start()
+    replica.run("CONFIG", "SET", "masterauth", "")
+    cluster.settle()
+    assert primary.run("GET", key) == b"3"
+
+
 def test_the_wait_goes_on_while_the_primary_is_seen_to_load(cluster):
     primary, replica, voters = shard_and_voters(cluster, {**SAVES, "cluster-saved-writes-timeout": -1})
     cut_off(primary, replica)

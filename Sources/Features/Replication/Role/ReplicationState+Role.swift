@@ -30,6 +30,9 @@ extension ReplicationState {
             laggingCopy: coordinator.holdsLaggingCopy ? currentPosition : nil)
     }
 
+    /// False on a primary that no replica has asked since it lost its position.
+    package var hasStream: Bool { coordinator.hasHistory }
+
     /// No change of role is under way or due.
     package var hasWantedRole: Bool { !coordinator.isBusy && isReplica == (coordinator.target != nil) }
 

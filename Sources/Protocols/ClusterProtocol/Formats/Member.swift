@@ -18,6 +18,8 @@ struct MemberFlags: OptionSet, Sendable {
     /// Its group has had a replica, so spare replicas may migrate to it.
     static let wantsReplica = MemberFlags(rawValue: 256)
     static let noFailover = MemberFlags(rawValue: 512)
+    /// Only in the header of a Valkey replica, from 9.1 on.
+    static let hasFailedPrimary = MemberFlags(rawValue: 1 << 13)
 
     static let names: [(flag: MemberFlags, name: String)] = [
         (.myself, "myself"), (.primary, "master"), (.replica, "slave"), (.suspected, "fail?"),

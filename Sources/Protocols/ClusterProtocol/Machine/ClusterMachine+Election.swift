@@ -173,9 +173,11 @@ extension ClusterMachine {
             config.lastVoteEpoch < config.currentEpoch, let head = primary(of: candidate),
             head.id == request.primaryID
         else { return }
+        // Valkey's best replica asks in an automatic failover as it does after FORCE.
+        let mayBeAutomatic = !request.isForced || request.flags.has(.hasFailedPrimary)
+        if mayBeAutomatic, withholdsVote(from: candidate, of: head, at: request.offset, on: link) { return }
         if !request.isForced {
             let hasFailed = head === myself ? recovery?.yieldedAt != nil : head.hasFailed
-            if withholdsVote(from: candidate, of: head, at: request.offset, on: link) { return }
             // The pause keeps a second replica from replacing the winner. The same replica may try again.
             guard hasFailed, head.votedFor == candidate.id || age(head.votedAt) >= 2 * options.nodeTimeout
             else { return }

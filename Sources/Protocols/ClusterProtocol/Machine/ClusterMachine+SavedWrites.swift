@@ -15,6 +15,9 @@ struct SavedWrites: Equatable {
 // A primary that stops with its writes in its files tells all members where the last one ends. For a limited time, a replica that lacks
 // some of them does not stand for election, and gets no votes: the primary would come back as its replica, and discard them.
 extension ClusterMachine {
+    /// The `savedOffset` of a primary that has data but no replication stream, so that no replica can be known to have its writes.
+    package static var beyondAllOffsets: Int64 { 1 << 62 }
+
     func announceStopIfDue() {
         guard let savedOffset, myself.isVoter, recovery == nil, savedOffset != announcedStop?.offset,
             age(announcedStop?.at) >= Self.tickMillis
@@ -130,8 +133,10 @@ extension ClusterMachine {
     /// For the log of a replica that takes over, and of those who vote for it.
     func warnOfWritesGivenUp(of head: Member, by successor: Member, at offset: Int64) {
         guard let saved = head.savedWrites, offset < saved.offset else { return }
+        let amount =
+            saved.offset == Self.beyondAllOffsets ? "the" : "\(saved.offset - max(0, offset)) bytes of"
         warn(
-            "giving up \(saved.offset - max(0, offset)) bytes of writes that node \(head.id) saved when it stopped, "
+            "giving up \(amount) writes that node \(head.id) saved when it stopped, "
                 + "and that node \(successor.id) lacks")
     }
 }

@@ -47,6 +47,8 @@ extension ClusterStatus {
     private static func obstacle(toElecting replica: ClusterView.Member, _ state: NodeState) -> String? {
         if state.hasNeverSynced { return "has not synced" }
         if replica.flags.contains("nofailover") { return "has cluster-replica-no-failover set" }
+        // The copy of such a replica does not age while its primary is down. It reports itself if it is too old.
+        guard state.settings?["cluster-saved-writes-timeout"] == nil else { return nil }
         let (factor, timeout) = (
             NodeState.count(state.settings?["cluster-replica-validity-factor"]) ?? 0,
             NodeState.count(state.settings?["cluster-node-timeout"]) ?? 0
