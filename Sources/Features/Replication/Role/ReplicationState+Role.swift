@@ -31,7 +31,7 @@ extension ReplicationState {
     }
 
     /// False on a primary that no replica has asked since it lost its position.
-    package var hasStream: Bool { coordinator.hasHistory }
+    package var hasHistory: Bool { coordinator.hasHistory }
 
     /// No change of role is under way or due.
     package var hasWantedRole: Bool { !coordinator.isBusy && isReplica == (coordinator.target != nil) }

@@ -214,7 +214,7 @@ extension CoreState {
         inputs.isStopping = isStopping || pause.isForGood
         if isStopping, node.persistence.hasSavedForStop.load(ordering: .relaxed) || aof.keepsAllWrites {
             let lastWrite = node.cores.reduce(1) { max($0, $1.lastWriteOffset.load(ordering: .relaxed)) }
-            let hasUnsentData = !replication.hasStream && (publishedKeyCount > 0 || node.changes > 0)
+            let hasUnsentData = !replication.hasHistory && (publishedKeyCount > 0 || node.changes > 0)
             inputs.savedOffset =
                 hasUnsentData ? ClusterInputs.beyondAllOffsets : min(progress.offset, lastWrite)
         }
