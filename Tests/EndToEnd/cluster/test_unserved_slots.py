@@ -2,7 +2,7 @@
 
 import pytest
 
-from support import settings
+from support import peers, settings
 from support.cluster import admin, eventually
 from support.points import condition, wait_for_condition
 from support.replication import wait_for_link
@@ -104,3 +104,66 @@ def test_the_wait_goes_on_while_the_primary_is_seen_to_load(cluster):
         primary.kill()
         eventually(lambda: replica.myself().primary is None, "the replica does not take over")
     replica.wait_for_log("bytes of writes that node")
+
+
+@pytest.mark.long
+def test_a_primary_that_dies_again_and_again_while_it_loads_is_not_waited_for(cluster):
+    primary, replica, voters = shard_and_voters(cluster, {**SAVES, "cluster-saved-writes-timeout": -1})
+    cut_off(primary, replica)
+    primary.run("SET", next(primary.keys()), "saved")
+    primary.stop()
+    replica.run("CONFIG", "SET", "masterauth", "")
+    primary.directives.append(("debug-hold-load", "yes"))
+
+    def see_it_load():
+        return ["is loading" in condition(node, "failover_withheld") for node in (replica, *voters)]
+
+    with cluster.detecting_failures():
+        for _ in range(3):
+            primary.start(wait=False)
+            eventually(lambda: all(see_it_load()), "the load is not noticed")
+            primary.kill()
+            eventually(lambda: not any(see_it_load()), "the end of the load is not noticed")
+        primary.start(wait=False)
+        eventually(lambda: primary.info("persistence")["loading"] == "1", "the primary does not load")
+        for node in (replica, *voters):
+            node.run("CONFIG", "SET", "cluster-saved-writes-timeout", 1)
+        eventually(lambda: replica.myself().primary is None, "the replica does not take over")
+        primary.kill()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["coronet", "redis", "valkey"])
+def test_the_most_complete_replica_takes_over_when_the_wait_ends(cluster, kind):
+    directives = {**SAVES, "cluster-allow-replica-migration": "no"}
+    endless = {"cluster-saved-writes-timeout": -1}
+    primary, *voters = cluster.start(3, {**directives, **endless})
+    cluster.form(primaries=3)
+    binary = {"coronet": lambda: None, "redis": peers.redis8, "valkey": peers.valkey9}[kind]()
+    worse, better = (cluster.add({**directives, **({} if binary else endless)}, binary=binary) for _ in range(2))
+    for replica in (worse, better):
+        replica.run("CLUSTER", "MEET", *primary.address)
+        eventually(lambda node=replica: primary.id in node.view(), "the replica does not join")
+        replica.run("CLUSTER", "REPLICATE", primary.id)
+    cluster.settle()
+    key = next(primary.keys())
+    for value, left in ((1, [worse, better]), (2, [better])):
+        with primary.connect() as client:
+            assert client.ask("SET", key, value) == b"OK" and client.ask("WAIT", len(left), 30_000) == len(left)
+        cut_off(primary, left[0])
+        for replica in left[1:]:
+            wait_for_link(replica, "up")
+    primary.run("SET", key, 3)
+    primary.stop()
+    with cluster.detecting_failures():
+        for node in voters:
+            wait_for_condition(node, "failover_withheld")
+        if binary:
+            for replica in (worse, better):
+                eventually(lambda node=replica: node.log_end(500).count("Starting a failover election") > 1, "no second attempt")
+        assert worse.myself().primary and better.myself().primary
+        for node in voters + ([] if binary else [worse, better]):
+            node.run("CONFIG", "SET", "cluster-saved-writes-timeout", 1)
+        eventually(lambda: not (worse.myself().primary and better.myself().primary), "no replica takes over")
+        assert better.myself().primary is None
+    eventually(lambda: better.ask("GET", key) == b"2", "the shard does not serve")
