@@ -93,7 +93,7 @@ struct FirstPop: SpanningCommand {
         }
         let request = try FirstPop(call, version: visit.reply.version)
         var (bound, own) = (Int(member.rank), keys.count)
-        while member.stage == 0, keys[bound].side == visit.side { bound += 1 }
+        while member.stage == .start, keys[bound].side == visit.side { bound += 1 }
         for position in Int(member.firstUntried)..<keys.count where keys[position].side == visit.side {
             guard shard.find(keys[position], of: call, .alter) != nil else { continue }
             guard position < bound else {
@@ -113,7 +113,7 @@ struct FirstPop: SpanningCommand {
             request.replyEmpty(call, &visit.reply)
             return .done
         }
-        (member.stage, member.firstUntried, member.rank) = (1, Int32(bound), Int32(own))
+        (member.stage, member.firstUntried, member.rank) = (.crossed, Int32(bound), Int32(own))
         return own < keys.count || member.isEarly ? .travel : .leave
     }
 

@@ -42,8 +42,9 @@ struct Msetex: SpanningCommand {
     ) throws(CommandError) -> RelayVisit.Step {
         let command =
             call.command == .msetnx ? Msetex(msetnx: call) : try Msetex(call, version: visit.reply.version)
-        member.stage += 1
-        if member.stage < 3 {
+        let stage = member.stage
+        member.stage = stage == .start ? .crossed : .returned
+        if stage != .returned {
             if !shard.admits(bytes: command.bytesNeeded) { member.lacksRoom = true }
             // MSETNX of a key that exists needs no room.
             guard !member.lacksRoom || call.command == .msetnx else { throw .outOfMemory }
@@ -53,7 +54,7 @@ struct Msetex: SpanningCommand {
                     return .done
                 }
             }
-            if member.stage == 1 { return .travel }
+            if stage == .start { return .travel }
             guard !member.lacksRoom else { throw .outOfMemory }
         }
         for index in keys.indices where keys[index].side == visit.side {
@@ -62,7 +63,7 @@ struct Msetex: SpanningCommand {
             shard.conclude(keys[index], in: call.database, of: call, effects: &effects)
         }
         member.isHalfWritten = true
-        guard member.stage == 3 else { return .leave }
+        guard stage == .returned else { return .leave }
         visit.reply.integer(1)
         return .done
     }

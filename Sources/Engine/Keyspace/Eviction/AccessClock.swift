@@ -1,12 +1,12 @@
-/// The 24 bits of an entry that say how it is used, in the three readings that the policies need. Pure.
+/// The 24 bits of an entry that say how it is used, in the three formats that the policies need. Pure.
 ///
 /// ```
 ///  seconds    | seconds modulo 2^24 (194 days) of the last touch               24 |
 ///  frequency  | minutes modulo 2^16 of the last decay   16 | logarithmic counter 8 |
 ///  history    | ticks of the insertion clock        20 | newcomer 1 | hits 3       |   see AccessHistory
 /// ```
-/// When the policy changes at run time the bits of old entries are read in the new way until they are touched: they
-/// make wrong victims for a while, never a wrong state.
+/// After a change of policy, an entry keeps its old format until it is used, and is read as if it had the new one. That only makes
+/// eviction choose poorly for a while.
 enum AccessClock {
     enum Kind: UInt8 { case seconds, frequency, history, secondsOfWrite }
 

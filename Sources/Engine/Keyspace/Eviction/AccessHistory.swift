@@ -1,41 +1,41 @@
-/// `allkeys-s3fifo`: what a key has been worth, in 24 bits and without links. Lives in one shard.
+/// Ranks keys for `allkeys-s3fifo` by the 24 bits of their access clocks, without linked lists. Lives in one shard.
 ///
-/// S3-FIFO keeps three queues: a small part of the cache for newcomers, the rest for those that were used again, and ghosts
-/// of newcomers that were not. Here the queues are ages, and the head of a queue is the oldest of a sample:
+/// S3-FIFO keeps three queues: a small one for new keys (newcomers), a large one for keys that were used again (residents), and one
+/// for the hashes of evicted keys (ghosts). Here each key has an age instead, and the oldest key of a sample stands for a queue's head:
 ///
 /// ```
 ///  clock    | ticks 20 | newcomer 1 | hits 3 |
 /// ```
-/// - *Time* is counted in insertions, not seconds: what makes a key old is that others want its place. A tick is a
-///   4096th of the keys (one insertion in a small shard); 2^20 ticks are 256 times the cache.
+/// - *Time* is counted in insertions, not seconds: a key ages only while other keys compete for its memory. A tick is as many
+///   insertions as a 4096th of the keys, or at least one. So the 20 bits wrap when the cache has been filled 256 times.
 /// - A *newcomer* that is used again becomes a resident. As long as newcomers take more than a sixteenth of the samples,
-///   the oldest newcomer goes; so a scan passes through a sixteenth of the cache.
-/// - *Hits* count to 7 and are halved for each two caches' worth of insertions since the last touch; those before the
-///   first eviction took nobody's place, and do not count. Of residents, that with the fewest hits goes, the older first.
-/// - A *ghost* (see `GhostTable`) of each evicted key brings it back as a resident with its hits when it is wanted soon.
+///   the oldest newcomer is evicted. So a scan displaces at most a sixteenth of the cache.
+/// - *Hits* count to 7 and are halved whenever twice as many keys as the cache holds have been inserted since the key's last use.
+///   Insertions before the first eviction do not count. The resident with the fewest hits is evicted first, and among equals the oldest.
+/// - Each evicted key leaves a *ghost* (see `GhostTable`). If the key is inserted again soon, it starts as a resident with its old hits.
 /// - With several shards, time, the number of keys and the share of newcomers are the node's (`NodeHistory`).
 struct AccessHistory {
     /// Insertions so far, in ticks, and those that do not make a tick yet.
     private(set) var ticks: UInt64 = 0
     private var insertions = 0
-    /// Insertions to a tick, and ticks to a halving of hits; follow the number of keys.
+    /// The insertions per tick, and the ticks after which hits are halved. `resize` derives both from the number of keys.
     private var insertionsPerTick = 1
     private var halfLife: UInt32 = 2
     /// The tick from which on there may be twice as many keys.
     private var resizeDue: UInt64 = 0
-    /// Whether a key has been evicted, and ticks since then, as many as a clock counts.
+    /// Whether any key has been evicted yet, and the ticks since the first eviction, up to `tickMask`.
     private var isContested = false
     private var contestedTicks: UInt32 = 0
     /// The share of newcomers among the latest samples, in 65536ths.
     private var newcomerShare = 0
-    /// Nil in a shard that is alone.
+    /// Nil on a node with one shard.
     private var node: Membership?
 
     private struct Membership {
         /// `ticks` after the last exchange.
         var ticks: UInt64 = 0
         var keysElsewhere = 0
-        /// Ticks lately: this shard's, and all.
+        /// Recent ticks: those that this shard has added, and those of the whole node.
         var ownTicks = 0
         var allTicks = 0
     }
@@ -46,7 +46,7 @@ struct AccessHistory {
     /// A sixteenth, in 65536ths.
     private static var newcomerShareMax: Int { 4096 }
 
-    /// The shard holds so many keys now.
+    /// Adapts the length of a tick and the half-life of hits to the number of keys in this shard.
     mutating func resize(keys: Int) {
         let keys = keys + (node?.keysElsewhere ?? 0)
         insertionsPerTick = max(1, keys >> 12)
@@ -78,8 +78,8 @@ struct AccessHistory {
         (isContested, contestedTicks) = (true, UInt32(min(ticks - since, UInt64(Self.tickMask))))
     }
 
-    /// The number of keys that the ghost table is made for. A shard that takes in more than its part of the node's new keys evicts
-    /// more too, and must remember them for as long as the others do.
+    /// The number of keys for which the ghost table is sized. A shard that gets more than its share of the new keys also evicts more, so it
+    /// needs a larger table to remember them for as long as the other shards do.
     func ghostKeys(ownKeys: Int) -> Int {
         guard let node, node.allTicks > 0 else { return ownKeys }
         return max(ownKeys, (ownKeys + node.keysElsewhere) * node.ownTicks / node.allTicks)
@@ -88,13 +88,14 @@ struct AccessHistory {
     /// Whether the keys may have doubled since `resize`.
     var isOutgrown: Bool { ticks >= resizeDue }
 
-    /// One of so many keys is evicted: from now on others want its place.
+    /// Notes an eviction from a shard that holds `keys` keys. Hits decay only after the first one.
     mutating func evicted(from keys: Int) {
         resize(keys: keys)
         isContested = true
     }
 
-    /// A key came in: time goes on. Answers its clock; `ghost` is what is remembered of it.
+    /// Counts an insertion, and returns the access clock of the new key.
+    /// - Parameter ghost: the hits that the ghost table had for the key; nil if it had none.
     mutating func entered(ghostHits ghost: UInt32?) -> UInt32 {
         insertions &+= 1
         if insertions >= insertionsPerTick {
@@ -113,16 +114,16 @@ struct AccessHistory {
         (UInt32(truncatingIfNeeded: ticks) &- (clock >> 4)) & Self.tickMask
     }
 
-    /// The hits that still count.
+    /// The hits after decay.
     func hits(_ clock: UInt32) -> UInt32 {
         let halvings = min(age(clock), contestedTicks) / halfLife
         return halvings > 3 ? 0 : (clock & 7) >> halvings
     }
 
-    /// The hits on the scale of the logarithmic counter, which others know: a newcomer has what a new key has there.
+    /// The hits on the scale of Redis's LFU counter, for OBJECT FREQ and for files. A newcomer gets that counter's starting value.
     func frequency(_ clock: UInt32) -> UInt32 { AccessClock.counterAtStart + hits(clock) }
 
-    /// The clock of a key that comes with such a frequency.
+    /// The access clock of a key that is restored with this LFU counter.
     func clock(ofFrequency frequency: UInt32) -> UInt32 {
         let start = AccessClock.counterAtStart
         return stamp | (frequency > start ? min(frequency - start, Self.hitsMax) : Self.newcomer)
@@ -134,7 +135,7 @@ struct AccessHistory {
     /// How good a victim the key is: more is better.
     func score(_ clock: UInt32) -> UInt64 { score(clock, newcomerShare: newcomerShare) }
 
-    /// The same among keys of which another share are newcomers.
+    /// The score of a key in a set of keys, such as a key group, that has its own share of newcomers.
     @inline(__always) func score(_ clock: UInt32, newcomerShare: Int) -> UInt64 {
         let rank: UInt64
         if clock & Self.newcomer != 0 {
@@ -145,7 +146,7 @@ struct AccessHistory {
         return rank << 32 | UInt64(age(clock))
     }
 
-    /// One of the latest samples was a newcomer or was not.
+    /// Updates the share of newcomers with a sampled key. With several shards the survey sets that share instead.
     mutating func sampled(_ clock: UInt32) {
         guard node == nil else { return }
         newcomerShare = Self.share(newcomerShare, after: clock)

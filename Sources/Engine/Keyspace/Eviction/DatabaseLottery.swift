@@ -1,7 +1,7 @@
-/// Draws a database, each as likely as it has keys that may be evicted. Lives in one shard.
+/// Draws a database at random, weighted by its number of evictable keys. Lives in one shard.
 ///
-/// It works from a list of running sums that is made anew after a number of draws in proportion to its cost, so a draw costs the same
-/// however many databases there are.
+/// It searches a list of running sums. The more databases there are, the more draws pass before that list is rebuilt, so the average cost of
+/// a draw stays low.
 struct DatabaseLottery {
     /// The databases that had such keys, each with the sum up to and including its own.
     private var sums: [(database: Int, keys: Int)] = []

@@ -1,7 +1,7 @@
 import Memory
 
-/// Some entries of a database, looked at to choose a victim. An array, which is lent from one eviction to the next: a value of
-/// this size in its place would be copied by each function that reads it.
+/// The entries that eviction compares to choose a victim. Evictions reuse one array, because each function that read an inline array of this
+/// size would copy it.
 struct EntrySample {
     static var capacity: Int { 64 }
     private var handles: [Handle] = []
@@ -14,7 +14,7 @@ struct EntrySample {
 
     subscript(index: Int) -> Handle { handles[index] }
 
-    /// Asks for the headers of all, so that their cache misses overlap.
+    /// Prefetches the headers of all entries, so that their cache misses overlap.
     func prefetch(_ addresses: AddressMap) {
         for handle in handles { unsafe Prefetch.line(addresses.address(of: handle)) }
     }

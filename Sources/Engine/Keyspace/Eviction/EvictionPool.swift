@@ -1,10 +1,9 @@
 import Memory
 
-/// The best victims seen so far, kept from one eviction to the next: so each eviction looks at a few keys only and still
-/// takes one of the worst of many. Lives in one shard.
+/// The best candidates for eviction that earlier samples have found. With them, each eviction samples only a few keys and still chooses
+/// among many. Lives in one shard.
 ///
-/// A candidate is a note, not a reference: its entry may have moved, gone or been used since, so it is looked up and
-/// judged again before it goes.
+/// A candidate's entry may have been moved, deleted or used since it was sampled. So eviction looks it up and scores it again first.
 struct EvictionPool {
     struct Candidate: BitwiseCopyable {
         var score: UInt64
@@ -23,7 +22,8 @@ struct EvictionPool {
     /// Whether a candidate with this score would be let in.
     func admits(_ score: UInt64) -> Bool { candidates.count < Self.capacity || score > candidates[0].score }
 
-    /// Lets a candidate in that `admits` says yes to, in place of the worst if it is full; one that is there gets its new score.
+    /// Adds a candidate that `admits` has accepted. In a full pool it replaces the one with the lowest score. A candidate that is already
+    /// there gets the new score.
     mutating func insert(_ candidate: Candidate) {
         var place = candidates.firstIndex { $0.handle == candidate.handle && $0.hash == candidate.hash } ?? -1
         if place < 0, candidates.count < Self.capacity {

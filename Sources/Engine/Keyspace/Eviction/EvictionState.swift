@@ -3,20 +3,20 @@ import Memory
 /// What a shard keeps for eviction beside the entries' own clocks. Lives on one core.
 struct EvictionState: ~Copyable {
     private(set) var rules = EvictionRules()
-    /// What the entries' clocks hold: a copy of the rules' for the one look that every lookup takes.
+    /// What the entries' access clocks hold. It repeats `rules.policy.clock`, because every lookup reads it.
     private(set) var clock = AccessClock.Kind.seconds
     var pool = EvictionPool()
-    /// Room for the entries that the next eviction looks at.
+    /// The reused buffer for the entries that an eviction samples.
     private var sample = EntrySample()
     var history = AccessHistory()
     var lottery = DatabaseLottery()
     /// The entry that was written last, if it is still there.
     var newest = Handle.none
     private(set) var ghosts: GhostTable?
-    /// Bytes besides the arena's.
+    /// The memory that this state uses outside the arena.
     private(set) var byteCount = 0
     private var dice: UInt64
-    /// Where the next sample begins: known ahead, so that its memory can be asked for.
+    /// Where in the hash table the next sample begins. It is drawn in advance, so that those buckets can be prefetched.
     private(set) var nextPlace: UInt64
 
     init(seed: UInt64) {
@@ -24,7 +24,7 @@ struct EvictionState: ~Copyable {
         nextPlace = dice
     }
 
-    /// Other rules from now on. Candidates were chosen by the old ones.
+    /// Switches to new rules. A new policy empties the pool, whose scores are those of the old policy.
     mutating func adopt(_ rules: EvictionRules) {
         if rules.policy != self.rules.policy { pool.removeAll() }
         self.rules = rules
@@ -38,14 +38,14 @@ struct EvictionState: ~Copyable {
         byteCount = 0
     }
 
-    /// Keys looked at for each key evicted. History looks at three times as many: newcomers are a sixteenth of the keys,
-    /// and the oldest of too few is not old.
+    /// The number of keys sampled for each eviction. `allkeys-s3fifo` samples three times as many: only a sixteenth of the keys are
+    /// newcomers, so a small sample would rarely contain an old one.
     var samples: Int {
         let wanted = min(max(rules.samples, 1), 64)
         return clock == .history ? min(wanted * 3, 64) : wanted
     }
 
-    /// An empty sample, to be given back.
+    /// Returns the empty sample buffer. The caller hands it to `giveBack` afterwards.
     mutating func lendSample() -> EntrySample {
         var lent = EntrySample()
         swap(&lent, &sample)
@@ -65,7 +65,7 @@ struct EvictionState: ~Copyable {
         ghosts?.remember(hash, hits: hits)
     }
 
-    /// What is remembered of a key that comes in: its hits, nil if nothing.
+    /// Removes the ghost of a key that is being inserted, and returns its hits; nil if it has none.
     mutating func takeGhost(_ hash: KeyHash) -> UInt32? {
         ghosts?.take(hash)
     }
@@ -76,7 +76,7 @@ struct EvictionState: ~Copyable {
         return nextPlace
     }
 
-    /// Bits by chance, the same on every run with the same seed.
+    /// A pseudorandom number (xorshift64*). The same seed gives the same sequence.
     @inline(__always) mutating func random() -> UInt64 {
         dice ^= dice << 13
         dice ^= dice >> 7

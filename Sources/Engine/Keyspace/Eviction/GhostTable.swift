@@ -1,15 +1,14 @@
 import Memory
 
-/// What is remembered of evicted keys: a fingerprint and the hits. Lives in one shard; used by `allkeys-s3fifo`.
+/// Remembers the fingerprints and hit counts (ghosts) of recently evicted keys, for `allkeys-s3fifo`. Lives in one shard.
 ///
 /// ```
 ///  set      | ghost 0, the newest | ghost 1 | ............. | ghost 15 |      32 bytes, the set by the key's hash
 ///  ghost    | fingerprint 13 | hits 3 |                                    0: none
 /// ```
-/// Two ghosts for each key in four bytes, counted in the shard's used bytes. They are so small because age takes no bits: a
-/// set is a queue, and what comes in pushes the oldest out. Many are worth more than exact ones: between two uses of a key
-/// that is just worth keeping a scan brings more keys than the cache holds. A fingerprint that fits by chance (1 newcomer
-/// in 500) makes a resident of it, no more.
+/// The table has two ghosts for each key in the shard, so it adds four bytes per key to the used memory. A ghost needs no timestamp,
+/// because each set is a FIFO queue. Many short fingerprints serve better than a few exact ones: between two uses of a useful key, a
+/// scan may evict more keys than the cache holds. One new key in 500 matches another key's fingerprint, and merely starts as a resident.
 struct GhostTable: ~Copyable {
     private typealias Ghosts = InlineArray<16, UInt16>
 
@@ -27,13 +26,13 @@ struct GhostTable: ~Copyable {
         self.sets = sets
     }
 
-    /// What it takes when all is touched.
+    /// The memory that the table uses once all of its pages have been written.
     var byteCount: Int { sheet.count * 4 }
 
-    /// Whether the table suits so many keys: a new one is better beyond that, though it has forgotten all.
+    /// Whether the table has the right size for so many keys. If not, the caller replaces it, and loses its ghosts.
     func suits(keys: Int) -> Bool { keys <= sets * 11 && (keys >= sets || sets == 8) }
 
-    /// Remembers an evicted key; the oldest of its set goes.
+    /// Remembers an evicted key, and drops the oldest ghost of its set.
     func remember(_ hash: KeyHash, hits: UInt32) {
         let set = set(hash)
         var ghosts = ghosts(set)
@@ -42,7 +41,7 @@ struct GhostTable: ~Copyable {
         store(ghosts, set)
     }
 
-    /// Takes what is remembered of a key out: its hits; nil if nothing is.
+    /// Removes a key's ghost and returns its hits; nil if the key has no ghost.
     func take(_ hash: KeyHash) -> UInt32? {
         let set = set(hash)
         let fingerprint = fingerprint(hash)
@@ -74,12 +73,12 @@ struct GhostTable: ~Copyable {
         }
     }
 
-    /// 32 bits of the hash scaled to the sets.
+    /// The index of a key's set: 32 bits of its hash, scaled to the number of sets.
     private func set(_ hash: KeyHash) -> Int {
         Int(truncatingIfNeeded: ((hash.rawValue >> 8 & 0xFFFF_FFFF) &* UInt64(sets)) >> 32)
     }
 
-    /// From the top: the other end of the hash than the set's. Never 0, which is no ghost.
+    /// The top 13 bits of the hash, which `set` does not use. The result is never 0, because 0 marks an empty place.
     private func fingerprint(_ hash: KeyHash) -> UInt16 {
         max(1, UInt16(truncatingIfNeeded: hash.rawValue >> 51))
     }

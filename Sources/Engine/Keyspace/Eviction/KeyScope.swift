@@ -8,7 +8,7 @@ package enum KeyScope: Equatable, Sendable {
     case group(Int)
 }
 
-/// What a bounded search for a key to evict has come to.
+/// The result of a bounded search for a key to evict.
 package enum VictimSearch {
     case found(Victim)
     /// There are keys that may go, but they are rare among the others. The next search may find one.
@@ -38,7 +38,8 @@ extension Shard {
             return .found(victim)
         }
         guard least == 0, ledger.mayProtect, evictableCount > 0 else { return .exhausted }
-        // The count includes the node's own keys, which never go. So it ends when any other would surely have been drawn.
+        // `evictableCount` includes internal keys, which are never evicted. So the search gives up after so many samples that it would
+        // almost surely have drawn any other key.
         ledger.search.fruitlessLooks += Self.unprotectedLooksMax
         return ledger.search.fruitlessLooks < 32 * keyCount ? .unfinished : .exhausted
     }
@@ -61,7 +62,7 @@ extension Shard {
         return eviction.history.score(UInt32(truncatingIfNeeded: mark.rawValue), newcomerShare: share)
     }
 
-    /// Under `allkeys-s3fifo`: takes over what the shards know together of a scope's keys.
+    /// Under `allkeys-s3fifo`, copies the node-wide state of a scope's keys into this shard.
     package mutating func follow(_ shared: NodeHistory, of scope: KeyScope, keysElsewhere: Int) {
         guard case .group(let group) = scope else {
             return exchangeHistory(with: shared, keysElsewhere: keysElsewhere)

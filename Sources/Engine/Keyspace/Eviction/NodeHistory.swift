@@ -7,7 +7,7 @@ package final class NodeHistory: Sendable {
     let ticks = Atomic<UInt64>(0)
     /// The tick of the node's first eviction; the largest number before that.
     let contestedSince = Atomic<UInt64>(.max)
-    /// The share of newcomers among the node's keys, in 65536ths.
+    /// The share of newcomers (keys that have not been used since their insertion) among the node's keys, in 65536ths.
     let newcomerShare = Atomic<Int>(0)
 
     package init() {}

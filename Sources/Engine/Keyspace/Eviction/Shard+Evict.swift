@@ -20,12 +20,12 @@ extension Shard {
     /// of all databases together, and at the best it has seen before.
     public mutating func chooseVictim(at now: UnixMillis) -> Victim? { chooseVictim(at: now, scoring: 0) }
 
-    /// The same, among the keys with at least this score (see `score(of:at:)`). Where those are rare it takes more samples, and
-    /// gives up after `roundsMax` times as many.
+    /// The key to evict next among those with a score of at least `least` (see `score(of:at:)`). If such keys are rare, it gives up after
+    /// `roundsMax` samples.
     package mutating func chooseVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
         guard holdsInternalKeys else { return chooseAnyVictim(at: now, scoring: least) }
         for attempt in 0..<256 {
-            // A policy may keep naming reserved keys, which it finds old.
+            // Internal keys look idle, so a policy may choose them every time. Later attempts therefore draw at random.
             guard let victim = attempt < 8 ? chooseAnyVictim(at: now, scoring: least) : randomVictim() else {
                 return nil
             }
@@ -59,7 +59,7 @@ extension Shard {
         }
     }
 
-    /// Removes the victim. It counts as evicted, not as a change of the data by anybody.
+    /// Removes the victim. That counts as an eviction, and not as a write.
     public mutating func evict(_ victim: Victim) {
         precondition(Table.holds(victim.id, arena.addresses), "a victim was evicted after it moved or went")
         #if DEBUG
@@ -72,10 +72,10 @@ extension Shard {
         evicted &+= 1
     }
 
-    /// Whether it was written last.
+    /// Whether the victim is the key that was written last.
     public func isNewest(_ victim: Victim) -> Bool { victim.id.handle == eviction.newest }
 
-    /// Of its key.
+    /// The hash of the victim's key.
     public func hash(of victim: Victim) -> KeyHash { hash(of: entry(victim.id)) }
 
     /// Keys that the rules in force allow to evict, without those of key groups that are within their reserve.
@@ -101,7 +101,7 @@ extension Shard {
         return Victim(id: id, database: DatabaseIndex(number: database))
     }
 
-    // MARK: By time left and by chance
+    // MARK: By TTL, and at random
 
     private mutating func soonestVictim() -> Victim? {
         var (best, earliest): (Victim?, DeadlineBound) = (nil, .never)
@@ -130,7 +130,7 @@ extension Shard {
         return victim(sample[0], hash(of: Entry(sample[0], arena.addresses)), database)
     }
 
-    /// A database, as likely as it has keys that may go.
+    /// A random database, weighted by its number of evictable keys.
     @inline(__always) mutating func randomDatabase() -> Int? {
         if evictableCount == 0 { return nil }
         return databasesUsed == 1 ? 0 : drawDatabase()
@@ -160,7 +160,7 @@ extension Shard {
     // MARK: By how they are used
 
     private mutating func sampledVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
-        // Again where all that the pool held is gone, or is too good to go.
+        // Samples again if every candidate in the pool has been deleted, or scores below `least`.
         for _ in 0..<(least == 0 ? 3 : Self.roundsMax) {
             var left = eviction.samples
             while left > 0, let database = randomDatabase() {
@@ -170,7 +170,7 @@ extension Shard {
             }
             if let victim = bestOfPool(at: now, scoring: least) { return victim }
         }
-        // Few keys that may go among many others, or in one corner: any will do.
+        // The samples have missed the few evictable keys, so any one of them will do.
         return least == 0 ? randomVictim() : nil
     }
 
@@ -191,7 +191,7 @@ extension Shard {
         }
     }
 
-    /// The best candidate that is still there and still as good as it was, or better than the next.
+    /// The best candidate that still exists, and whose score has not fallen below that of the next candidate.
     private mutating func bestOfPool(at now: UnixMillis, scoring least: UInt64) -> Victim? {
         for _ in 0..<2 * EvictionPool.capacity {
             guard var candidate = eviction.pool.takeBest() else { return nil }
@@ -223,14 +223,14 @@ extension Shard {
         takeAny(wanted, from: database, into: &sample)
     }
 
-    /// The same, whatever their key group. Those that expire are picked out of the table where they are many, and
-    /// found through the deadline bounds where they are few.
+    /// Samples evictable entries, including those that the reserve of a key group protects. Under a volatile policy it filters a sample of
+    /// the whole table if many keys have a TTL, and otherwise finds them through the deadline bounds.
     mutating func takeAny(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
         let addresses = arena.addresses
         let random = eviction.takePlace()
         guard eviction.rules.policy.isVolatile else {
             databases[database].table.sample(wanted, random: random, into: &sample, addresses)
-            // While the victim goes, what the next choice looks at comes.
+            // Prefetches the next sample, which then loads while this victim is removed.
             return databases[database].table.prefetchSample(wanted, random: eviction.nextPlace, addresses)
         }
         let (expiring, all) = (databases[database].table.expiringCount, databases[database].table.count)

@@ -17,7 +17,7 @@ package struct SurveyedKey: Sendable {
 
 // What lets the shards of a node compare their keys.
 extension Shard {
-    /// Replaces `keys` by about so many, 64 at most. Where the shard has few, some come twice.
+    /// Replaces `keys` by a sample of about `count` evictable keys, 64 at most. In a small shard a key may be drawn twice.
     package mutating func survey(_ count: Int, into keys: inout [SurveyedKey]) {
         keys.removeAll(keepingCapacity: true)
         var sample = eviction.lendSample()
@@ -32,7 +32,7 @@ extension Shard {
                 let entry = Entry(sample[index], arena.addresses)
                 // Unsafe: read at once; the entry is live.
                 if holdsInternalKeys, unsafe isInternal(RawSpan(_unsafeBytes: entry.keyBytes)) { continue }
-                // What its eviction frees: its place in the table stays.
+                // The bytes that evicting the key would free. Its place in the hash table is not among them.
                 let bytes = arena.blockBytes(for: entry.byteCount) + entry.treeBytes
                 keys.append(SurveyedKey(mark: mark(of: entry), bytes: bytes))
             }
@@ -56,7 +56,8 @@ extension Shard {
         }
     }
 
-    /// One victim is chosen from so many keys. `volatile-ttl` looks at all of a shard's, which no survey can.
+    /// The number of keys among which one victim is chosen. `volatile-ttl` chooses among all keys of a shard, which the survey approximates
+    /// with 16.
     package var keysPerVictim: Int {
         switch eviction.rules.policy.measure {
         case .nothing, .chance: 1

@@ -1,6 +1,6 @@
 import Memory
 
-// The access clocks of entries: set when they come in and when they are used, in the reading of the policy in force.
+// The access clock of an entry is set when the entry is inserted and when it is used. The eviction policy decides what the clock holds.
 
 extension Shard {
     /// Marks the entry as used.
@@ -10,7 +10,7 @@ extension Shard {
         let clock =
             eviction.clock == .seconds
             ? AccessClock.seconds(now) : usedClock(header.clock, at: now, isWrite: isWrite)
-        // The same second, a counter that did not move: the read leaves the line clean.
+        // An unchanged clock is not stored, so that a read does not dirty the cache line.
         let touched = header.touched(clock: clock)
         if touched.word != header.word { entry.header = touched }
     }
@@ -36,7 +36,7 @@ extension Shard {
     }
 }
 
-// The same for any cache with this state: the shard, or one that the hit-ratio curve simulates.
+// These serve both a shard and the caches that the hit-ratio curve simulates.
 extension EvictionState {
     @inline(__always) mutating func usedClock(_ used: UInt32, at now: UnixMillis, isWrite: Bool) -> UInt32 {
         if clock == .secondsOfWrite { return isWrite ? AccessClock.seconds(now) : used }
@@ -58,7 +58,7 @@ extension EvictionState {
         return history.entered(ghostHits: ghost)
     }
 
-    /// One of so many keys is evicted under `allkeys-s3fifo`.
+    /// Notes an eviction under `allkeys-s3fifo`, from a shard that holds `keys` keys.
     @inline(__always) mutating func leaveGhost(_ hash: KeyHash, clock: UInt32, keys: Int) {
         history.evicted(from: keys)
         leaveGhost(hash, hits: history.hits(clock), keys: history.ghostKeys(ownKeys: keys))
@@ -70,7 +70,7 @@ extension EvictionState {
         case .seconds, .secondsOfWrite: return UInt64(AccessClock.idleSeconds(used, at: now))
         case .frequency:
             let counter = AccessClock.counter(used, at: now, decayMinutes: rules.decayMinutes)
-            // Of equals the one that was not touched for longer.
+            // Among keys with equal counters, the one that has been idle for longer scores higher.
             let idle = (AccessClock.minutes(now) &- used >> 8) & 0xFFFF
             return UInt64(255 - counter) << 16 | UInt64(idle)
         case .history: return history.score(used)

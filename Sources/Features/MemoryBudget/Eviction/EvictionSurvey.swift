@@ -2,30 +2,29 @@ import Keyspace
 
 /// A sample of each core's keys, and what follows from them: which cores hold the keys that one cache would evict. Pure.
 ///
-/// One cache evicts the worst of every few keys that it samples, so with five samples its victims are the worst fifth of all keys,
-/// each about as likely as the next. The survey finds that fifth, and gives each core a share of the evictions in proportion to
-/// its part of it.
+/// A cache with a single shard evicts the worst key of each sample. With five keys in a sample, its victims come about evenly from the
+/// worst fifth of all keys. The survey finds that fifth, and gives each core a share of the evictions in proportion to its keys in it.
 ///
 ///     score    better victims ◀────────────────────────────────────────────────
 ///     core 0   ██████████│███│██████                 share: what lies left of the first mark
 ///     core 1            █│█  │██████████████████     bar: no core evicts right of the second
 ///
-/// It would not do to compare each core's next victim. That levels the cores' own worst fifths, and under LFU or S3-FIFO a core that
-/// has only new keys would then evict them before they could be used again, while the others keep theirs.
+/// Comparing only each core's next victim is not enough. Under LFU or S3-FIFO, a core that has only new keys would then always have the
+/// best victim, and would evict its keys before they could be used again, while the other cores keep their new keys.
 struct EvictionSurvey: Sendable {
     /// The terms on which the cores evict.
     struct Terms: Equatable {
         /// Keys that score below this one stay; nil if any may go.
         var bar: EvictionMark?
-        /// Bytes of debt that go to one core at a time. No key counts for more, in the shares or when it is evicted: otherwise a
-        /// core with one giant key would have a giant share, and lose that key at once.
+        /// The bytes of debt that are assigned to a core at a time. A larger key counts as only this size, both in the shares and when it is
+        /// evicted. Otherwise a core with one huge key would get a huge share, and evict that key at once.
         var portion = 1
     }
 
     private struct Entry {
         let score: UInt64
         let mark: EvictionMark
-        /// How many keys it stands for.
+        /// The number of its core's keys that this sampled key represents.
         let keys: Double
         let bytes: Int32
         let core: Int32
@@ -51,7 +50,7 @@ struct EvictionSurvey: Sendable {
         parts[core].keys = sample.isEmpty ? 0 : keys
         parts[core].sample.removeAll(keepingCapacity: true)
         parts[core].sample += sample
-        // A clock that is set back is followed.
+        // `latest` goes back only if the wall clock has been set back by more than a second.
         latest = now.rawValue < latest.rawValue - 1000 ? now : max(latest, now)
     }
 
@@ -85,7 +84,7 @@ struct EvictionSurvey: Sendable {
         let portion = Int32(min(Double(portionMax), max(1, Self.keysPerPortion * bytes / all)))
         let worst = all / Double(keysPerVictim)
         let cut = select(keys: worst)
-        // Of the keys that tie at the cut, only as many count as are missing.
+        // Keys whose score equals the cut count only in part, so that the total is `worst` keys.
         let tie = min(1, (worst - cut.keysBefore) / cut.keysAt)
         var sum = 0.0
         for entry in entries where entry.score >= cut.entry.score {
@@ -95,7 +94,7 @@ struct EvictionSurvey: Sendable {
             sum += weight
         }
         for core in shares.indices { shares[core] /= sum }
-        // The bar lies further out, so that a core with its fair part of such keys hardly ever has to search for one.
+        // The bar admits twice as many keys as the cut, so that a core can find victims for its share in a few samples.
         let bar = 2 * worst < all ? select(keys: 2 * worst).entry.mark : nil
         return Terms(bar: bar, portion: Int(portion))
     }

@@ -3,10 +3,10 @@ import Reactor
 
 /// What one core has to do and has done to keep the node below `maxmemory`. Lives on one core.
 struct EvictionWork {
-    /// Bytes that this core has yet to deal out for its writes; below 0, what it has freed beyond its debts, since a key goes
-    /// as a whole.
+    /// The debt for this core's writes that has not been assigned to a core yet. It is negative if this core has freed more than it owed,
+    /// which happens because keys are evicted whole.
     var pending = 0
-    /// Bytes of the shard at the end of the last turn: what is more now has come in since.
+    /// The shard's used bytes at the end of the last turn, from which growth is measured.
     var usedBytesBefore = 0
     /// Bytes that the writes of earlier turns have added above the limit, and that have not been freed since.
     var unpaid = 0
@@ -19,9 +19,9 @@ struct EvictionWork {
     var isBehind = false
     var surveyed = SurveyStamp()
     var sizes = VictimSizes()
-    /// Kept for its memory.
+    /// The reused buffer for this core's part of the survey.
     var sample: [SurveyedKey] = []
-    /// Where among the shares the last portion went.
+    /// The number by which `NodeEviction.drawCore` chose the core for the last portion.
     var place: UInt32 = 0
     /// Above the limit: when sleeping debtors may be woken again.
     var nextWakeUp = Instant.past
@@ -29,14 +29,14 @@ struct EvictionWork {
     var waitingSince: Instant?
     /// When a write last found no room under the present limit and policy.
     var lackedRoomAt: Instant?
-    /// The time before that, which holds again if that write's key group finds room for it.
+    /// The previous value of `lackedRoomAt`. It is restored if eviction in the write's key group then makes room.
     var lackedRoomBefore: Instant?
 
-    /// While the node is above the limit: how near to it the node has come, and when.
+    /// The smallest excess since the node went above the limit, and when it was reached.
     private var leastExcess = Int.max
     private var leastAt = Instant(nanoseconds: 0)
 
-    /// Since when the node has been above the limit, as this core saw it, and for how long it was before.
+    /// Since when this core has seen the node above the limit, and the total length of earlier such periods.
     var exceededSince: Instant?
     var exceededNanos: UInt64 = 0
 
@@ -46,7 +46,7 @@ struct EvictionWork {
     static let patienceNanos: UInt64 = 100_000_000
     /// How long writes wait at most for other cores that evict nothing.
     static let waitMillisMax: UInt64 = 5000
-    /// Above the limit a core looks at least so often whether there is something to deal out.
+    /// Above the limit, a core checks at least this often for an excess that no core owes.
     static let lookMillis: UInt64 = 20
     /// One part in so many of a core's address space is kept free.
     static let spareShare = 8
@@ -65,7 +65,7 @@ struct EvictionWork {
         if excess < leastExcess { (leastExcess, leastAt) = (excess, now) }
     }
 
-    /// Milliseconds since the node came nearer to the limit.
+    /// Milliseconds since the excess last reached a new minimum.
     func stalledMillis(at now: Instant) -> UInt64 {
         leastExcess == .max ? 0 : (now.nanoseconds &- leastAt.nanoseconds) / 1_000_000
     }

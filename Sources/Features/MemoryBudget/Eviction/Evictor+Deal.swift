@@ -2,11 +2,11 @@ import Hooks
 import Keyspace
 import Reactor
 
-// Dividing the eviction between the cores: see `NodeEviction`. A core that is alone owes everything itself.
+// Divides eviction between the cores. `NodeEviction` explains debts, shares and portions. On a node with one core, that core gets all debt.
 extension Evictor {
     // MARK: The survey
 
-    /// Renews this core's part of the survey if its keys have changed enough, and during eviction, the shares too.
+    /// Samples this core's keys again if they have changed enough. During eviction it also recomputes the shares of all cores.
     mutating func surveyIfDue(_ shard: inout Shard, isEvicting: Bool, at moment: Moment) {
         guard coreCount > 1 else { return }
         let keys = shard.evictableCount(of: scope)
@@ -37,15 +37,16 @@ extension Evictor {
             : SurveyStamp(keys: keys, changes: shard.changes, setShares: isEvicting, at: moment.instant)
     }
 
-    /// All cores together keep back at most a 256th of the limit.
+    /// The largest portion. Each core holds back less than one portion of debt, so all of them together hold back at most a 256th of the
+    /// limit.
     private var portionMax: Int { max(1, min(16 << 10, scale / 256 / coreCount)) }
 
-    /// Bytes of debt worth waking a core for. All cores together sleep over at most a 128th of the limit.
+    /// The debt at which a sleeping core is woken. All sleeping cores together owe at most a 128th of the limit.
     var debtWorthWaking: Int { max(1, min(64 << 10, scale / 128 / coreCount)) }
 
     // MARK: Dealing
 
-    /// Deals out whole portions of what this core's writes have run up, so that the cores owe no more than `most`.
+    /// Assigns the debt for this core's writes to the cores, in whole portions. Debt that would take their total above `most` is dropped.
     mutating func dealPending(atMost most: Int) {
         let portion = coreCount > 1 ? shared.terms.portion : 1
         guard work.pending >= portion else { return }
@@ -57,9 +58,11 @@ extension Evictor {
         deal(bytes, portion: portion)
     }
 
-    /// Deals out what is above the limit and no core owes yet. A large excess goes in rounds, each by fresh shares.
+    /// Assigns the bytes above the limit that no core owes yet. It assigns at most a 32nd of the used memory at a time, so that a large
+    /// excess is divided by up-to-date shares.
     mutating func dealExcess(of shard: borrowing Shard, at instant: Instant) {
-        // In this order: a core publishes what it has freed before it settles its debt.
+        // The debts are read before the totals, because a core publishes its lower total before it settles its debt. In the other order the
+        // freed bytes could be assigned again.
         let owed = shared.owed
         readTotals()
         let pressure = pressure(of: shard)
@@ -68,7 +71,7 @@ extension Evictor {
         let missing = min(pressure.excess, pressure.used / 32 + 1) - owed
         let isDealt = missing > 0 && shared.announce(max(missing, portion), ifOwed: owed)
         if isDealt { deal(max(missing, portion), portion: portion) }
-        // Now the smallest debt is worth a wake-up.
+        // Above the limit, every core with a debt is woken at once, however small the debt is.
         if isDealt { work.nextWakeUp = .past }
         wakeDebtors(at: instant)
     }
@@ -81,7 +84,8 @@ extension Evictor {
         }
     }
 
-    /// Has so many bytes evicted, whatever the limit says. False if the cores owe more than `owedMax` already, or cannot tell yet who should.
+    /// Has the cores evict `bytes`, even if the limit is not reached. Returns false if they already owe more than `owedMax`, or if no shares
+    /// are known yet.
     mutating func demand(
         _ bytes: Int, unlessOwing owedMax: Int, on shard: inout Shard, at moment: Moment
     ) -> Bool {
@@ -95,7 +99,7 @@ extension Evictor {
         return true
     }
 
-    /// Bound: `drawsMax` cores are told, whatever the amount.
+    /// Adds `bytes` to the debts of randomly drawn cores. Bound: it draws about `drawsMax` times, whatever the amount.
     private mutating func deal(_ bytes: Int, portion: Int) {
         guard coreCount > 1 else { return _ = shared.charge(id, bytes) }
         let chunk = max(portion, (bytes + Self.drawsMax - 1) / Self.drawsMax)

@@ -12,37 +12,39 @@ package enum Room {
 
 /// For whose eviction a write above a limit waits.
 package enum Patience {
-    /// It holds its keys, or is next in their queues. This core then evicts whatever keys it has, and the answer is `later` only if
-    /// those are too few to pay for its earlier writes, by an eighth of the limit.
+    /// The write cannot wait, because it holds its keys or is next in their queues. This core evicts any of its own keys. The answer is
+    /// `later` only if this core's earlier writes are still more than an eighth of the limit above the limit.
     case none
-    /// Until what this core's earlier writes have added is evicted.
+    /// The write waits until as much has been evicted as this core's earlier writes have added.
     case forThisCore
-    /// Until the whole excess is. It writes on other shards, and their owners do not judge it.
+    /// The write waits until the node is below the limit, because it writes on shards whose owners do not check the limit for it.
     case forAllCores
 }
 
 /// When keys go although no write waits for it.
 package enum EvictionPace {
-    /// From 95 % of the limit on, for what comes in.
+    /// From 95 % of the limit on, in proportion to new data.
     case ahead
-    /// Only above the limit. What comes in has fitted elsewhere: it is loaded or copied.
+    /// Only above the limit. The new data is being loaded or copied, so it has fitted under a limit before.
     case atLimit
-    /// Only for the writes that have asked. Compression is about to make room.
+    /// Only when a write needs room, because compression is about to free memory.
     case onDemand
 }
 
-// Eviction: a bounded slice each turn, ahead of the limit, and before a write only where that was not enough.
+// Each turn evicts for a bounded time before the limit is reached. A write evicts only if that was not enough.
 extension Evictor {
     // MARK: Before a write
 
-    /// Whether a write that may bring so many bytes may run although the keys are above the limit. It may if eviction brings
-    /// them below the limit, or frees what the write brings and what this core's earlier writes have added above the limit. Where the
-    /// keys to evict are on other cores, those are told, and the write runs up to a 64th above the limit; beyond that it waits for them.
-    /// So a core exceeds the limit by one write at most, however much more than their size the writes store.
+    /// Evicts for a write of about `bytes` while the keys are above the limit, and says whether the write may run.
     ///
-    /// No clock stops the eviction for what a write brings: it is work in proportion to the write itself, and refusing a write because
-    /// the machine is slow would be an error that nobody could explain. A write is refused only if nothing is left to evict. But
-    /// after some writes the others wait for the next turn, because no client is answered before this turn ends.
+    /// It may run once the keys are below the limit, or once eviction has freed `bytes` plus what this core's earlier writes have added
+    /// above the limit. If the best victims are on other cores, those cores are told to evict; the write runs while the excess is at most a
+    /// 64th of the limit, and otherwise waits. So each core exceeds the limit by at most one write, even if writes store more than they
+    /// send.
+    ///
+    /// Evicting `bytes` has no time limit, since that work is proportional to the write, and a slow machine must not cause errors. A write
+    /// is refused only if nothing is left to evict. Once a turn has spent `EvictionWork.microsPerTurn` on eviction, further writes wait for
+    /// the next turn, so that the replies of this one can be sent.
     mutating func makeRoom(
         _ bytes: Int, patience: Patience = .forThisCore, on shard: inout Shard, locks: some KeyLocks,
         at moment: Moment
@@ -77,7 +79,8 @@ extension Evictor {
         if othersHaveKeys, mayWait || unpaid <= scale / 64,
             instant.nanoseconds(since: work.waitingSince ?? instant) < EvictionWork.patienceNanos
         {
-            // Only a debt takes a large key. Otherwise it would be likelier to go for lying on the core that gets the writes.
+            // A write does not evict a large key; only `payDebt` does. Otherwise large keys would be evicted sooner on the cores that get
+            // the most writes.
             choice = Choice(
                 score: barScore(on: shard, at: moment.now), bytesMax: max(bytes, scale / 256))
         }
@@ -104,10 +107,10 @@ extension Evictor {
         shard.usedBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore
     }
 
-    /// The turn's slice of eviction.
+    /// Evicts for this turn's slice of time.
     /// - Parameters:
-    ///   - committed: the bytes of the pages behind the keys, if those count too.
-    ///   - keepsDebts: the debts hold although this limit is far, because they come from `demand`.
+    ///   - committed: the bytes of the pages that hold the keys, if the limit covers those too.
+    ///   - keepsDebts: debts are kept although the keys are far below the limit, because `demand` has caused them.
     mutating func evictAhead(
         on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace, committed: Int = 0,
         keepsDebts: Bool = false,
@@ -116,7 +119,7 @@ extension Evictor {
         let (pressure, instant, growth) = (pressure(of: shard), moment.instant, growth(of: shard))
         work.noteExceeding(pressure.isOver, at: instant)
         defer {
-            // What a load or a copy brings is no write's doing.
+            // Growth from a load or a copy is not charged to clients' writes.
             let unpaid = pace == .ahead || work.hasAdmitted ? unpaidGrowth(of: shard) : 0
             forgetGrowth(of: shard)
             work.unpaid = unpaid
@@ -127,7 +130,7 @@ extension Evictor {
         surveyIfDue(&shard, isEvicting: ahead.isEvicting || keepsDebts, at: moment)
         guard ahead.isEvicting || keepsDebts else { return dropDebts() }
         if pace == .ahead { work.pending += max(0, ahead.debt(forGrowth: growth) - work.freedThisTurn) }
-        // However much has come in, no more is evicted than leads back to where eviction begins.
+        // Eviction never takes the used memory below 95 % of the limit, where eviction begins.
         let most = keepsDebts ? .max : ahead.used - MemoryPressure.floor(of: ahead.limit)
         dealPending(atMost: most)
         let dealsExcess = pressure.isOver && pace != .onDemand
@@ -135,8 +138,8 @@ extension Evictor {
             work.note(excess: pressure.excess, at: instant)
             dealExcess(of: shard, at: instant)
         }
-        // The newest key stays in this turn, as if room had been made before it was written: its writer may read it at once.
-        // Not under volatile-ttl, where the soonest to expire goes first.
+        // The key that was written last is not evicted in this turn, so that its writer can read it back. `volatile-ttl` is the exception,
+        // since it must evict the key that expires first.
         let sparesNewest = growth > 0 && settings.policy != .volatileTTL
         let hasPaid = payDebt(
             atMost: most, sparingNewest: sparesNewest, from: &shard, locks: locks, at: moment.now)
@@ -145,12 +148,14 @@ extension Evictor {
         work.isBehind = shared.debt(of: id) > 0
     }
 
-    /// A slice at the moment a call releases the whole shard: no key is in use, whichever call waits for the shard next.
+    /// Evicts for a slice of time when a step releases the whole shard. No key is in use then, even if another step is waiting for the
+    /// shard.
     mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
         _ = payDebt(atMost: .max, sparingNewest: false, from: &shard, locks: NoLocks(), at: now)
     }
 
-    /// Evicts for a slice of time. Returns false if the shard has no keys that are bad enough: then it has given its debt up.
+    /// Evicts for a slice of time to pay this core's debt. Returns false if no key here reaches the bar; the debt is then assigned to the
+    /// cores again.
     private mutating func payDebt(
         atMost most: Int, sparingNewest: Bool, from shard: inout Shard, locks: some KeyLocks,
         at now: UnixMillis
@@ -161,7 +166,7 @@ extension Evictor {
         if coreCount > 1 {
             (choice.score, choice.portion) = (barScore(on: shard, at: now), shared.terms.portion)
         }
-        // A value that fills most of the limit has cost the other keys already. It stays while it fits.
+        // Below the limit, a value of more than half the limit is not evicted. The other keys have already been evicted to make room for it.
         if !pressure(of: shard).isOver, most != .max { choice.bytesMax = scale / 2 }
         let (wanted, yield) = (min(debt, most), shared.yield(of: id))
         choice.freedBytesMax = min(most, debt + scale / 256)
@@ -196,14 +201,14 @@ extension Evictor {
         return shard.score(of: bar, in: scope, at: now)
     }
 
-    /// When this shard's address space runs out, its growth is evicted here, however much room the other cores have. (Space
-    /// between blocks is won back by compaction, not by more eviction.)
+    /// Evicts from this shard when its address space is nearly full, however much room the other cores have. Gaps between blocks are left to
+    /// compaction.
     mutating func keepAddressSpace(of shard: inout Shard, locks: some KeyLocks, at now: UnixMillis) {
         let growth = growth(of: shard)
         let most = shard.limitBytes / EvictionWork.spareShare * (EvictionWork.spareShare - 1)
         let short = shard.usedBytes + shard.bytesAside - most
         guard growth > 0, short > 0, settings.policy != .noEviction else { return }
-        // No clock stops it: it is work in proportion to what was written, and no write waits for it.
+        // There is no time limit: the work is proportional to what was written.
         _ = evict(
             atLeast: min(2 * growth, short), within: .max, Choice(), from: &shard, locks: locks, at: now)
     }
@@ -212,19 +217,19 @@ extension Evictor {
 
     /// Which keys a run of eviction takes.
     private struct Choice {
-        /// Only those with at least this score.
+        /// Keys with a lower score are not evicted.
         var score: UInt64 = 0
-        /// The run ends at a larger one.
+        /// The run ends when it meets a victim that is larger than this.
         var bytesMax = Int.max
-        /// None counts for more bytes.
+        /// A victim counts for at most so many bytes of the debt.
         var portion = Int.max
-        /// It ends when it has freed so many bytes, whatever they count for.
+        /// The run ends when it has freed so many bytes, however few of them count for the debt.
         var freedBytesMax = Int.max
         var sparesNewest = false
     }
 
-    /// Evicts until so many bytes are counted or the time (`.max`: as long as it takes) is over. `isExhausted` means that nothing
-    /// is left to choose. A locked key stays until its transaction is over.
+    /// Evicts until the victims count for `bytes`, or until `cycles` have passed (`.max` for no limit). Locked keys are skipped.
+    /// `isExhausted` means that no key is left that `choice` allows.
     private mutating func evict(
         atLeast bytes: Int, within cycles: UInt64, _ choice: Choice, from shard: inout Shard,
         locks: some KeyLocks, at now: UnixMillis

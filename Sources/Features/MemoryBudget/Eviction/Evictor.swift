@@ -4,7 +4,7 @@ import Reactor
 
 /// One core's part in keeping some keys under a limit: all of them under `maxmemory`, or a key group under its `max`. Lives on that core.
 package struct Evictor {
-    /// What it has for its core. `CoreMemory` takes it after each call.
+    /// The actions that the core has to take. `CoreMemory` collects them after each call.
     struct Output {
         /// Cores that have been handed a debt worth waking them for.
         var debtors: [CoreID] = []
@@ -25,7 +25,7 @@ package struct Evictor {
     let scope: KeyScope
     let shared: NodeEviction
     private(set) var settings = MemorySettings()
-    /// What portions and tolerances are parts of: the limit, or the reserve of a group without one.
+    /// The size from which portions and tolerances are computed: the limit, or the reserve of a group that has no limit.
     private(set) var scale = 0
     /// This core's part of the shared totals.
     private var partOfTotals = MemoryUse()
@@ -52,7 +52,7 @@ package struct Evictor {
         dropDebts()
     }
 
-    /// What is there now causes no debt.
+    /// Starts measuring growth from the present size, so that the existing data causes no debt.
     mutating func forgetGrowth(of shard: borrowing Shard) {
         (work.usedBytesBefore, work.freedThisTurn, work.cyclesThisTurn) = (shard.usedBytes(of: scope), 0, 0)
         (work.unpaid, work.hasAdmitted) = (0, false)
@@ -62,7 +62,7 @@ package struct Evictor {
 
     @inline(__always)
     func pressure(of shard: borrowing Shard) -> MemoryPressure {
-        // Without a limit it is never near.
+        // Without a limit, the pressure is that of a limit which is never reached.
         MemoryPressure(
             limit: settings.limit > 0 ? settings.limit : .max / 4,
             used: usedBytesOfOthers + shard.usedBytes(of: scope) + bytesBesideKeys)
@@ -77,12 +77,13 @@ package struct Evictor {
         shard.evictableCount(of: scope) > 0 || others.evictable > 0
     }
 
-    /// A value that two cores hold during a RENAME counts once.
+    /// Reads the used bytes of the other cores. A value that two cores hold during a RENAME counts once.
     mutating func readTotals() {
         usedBytesOfOthers = others.used - shared.movingBytes.load(ordering: .relaxed)
     }
 
-    /// Under a limit each value also changes alone: a key that gets a TTL becomes evictable, and pages are returned long after their keys.
+    /// Adds this core's changes to the shared totals. Each total is checked on its own: a key that gets a TTL changes only the evictable
+    /// count, and pages are returned long after their keys were deleted.
     mutating func publish(_ shard: borrowing Shard) {
         guard coreCount > 1 else { return }
         var actual = MemoryUse(used: shard.usedBytes(of: scope) + bytesBesideKeys)
@@ -102,7 +103,7 @@ package struct Evictor {
         partOfTotals = part
     }
 
-    /// This core follows other rules from now on.
+    /// Removes this core's part from the totals and drops its debt, because its limit is being replaced.
     mutating func leave() {
         publish(MemoryUse())
         dropDebts()

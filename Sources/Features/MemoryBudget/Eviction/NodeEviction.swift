@@ -2,13 +2,14 @@ import Hooks
 import Keyspace
 import Synchronization
 
-/// What the cores have under one limit, and how they divide the eviction between them. Shared.
+/// The memory that all cores use under one limit, and the state by which they divide eviction. Shared.
 ///
-/// The totals lie on one cache line, so a turn reads three words however many cores there are. Each core adds its changes in
-/// steps, so the line is rarely written.
+/// The totals lie on one cache line, so a turn reads three words however many cores there are. Each core adds its changes in steps, so the
+/// line is rarely written.
 ///
-/// Whoever stores data deals the debt for it out to the cores, at random by their shares, and each core evicts its own keys for
-/// what it owes. The shares come from `EvictionSurvey`.
+/// A core's *debt* is the number of bytes that it has to evict from its own keys. A core that stores data does not keep the debt for it. It
+/// splits that debt into *portions*, and assigns (deals) each to a random core. The chance that a core is drawn is its *share*, which
+/// `EvictionSurvey` computes from where the best victims are.
 final class NodeEviction: Sendable {
     /// The padding keeps one core's debt off the cache lines of the others.
     private final class Account: Sendable {
@@ -38,7 +39,7 @@ final class NodeEviction: Sendable {
     /// Bytes of values on their way between two cores (RENAME), which both hold for a moment.
     let movingBytes = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
-    /// A core looks at its debt under `maxmemory` in every turn, and at that of a key group when it has been told.
+    /// Tells a core that it has a debt under a key group's limit. Nil for `maxmemory`, whose debt each core checks in every turn.
     private let bell: (bells: DebtBells, group: Int)?
 
     var coreCount: Int { accounts.count }
@@ -88,7 +89,7 @@ final class NodeEviction: Sendable {
         }
     }
 
-    /// A core, as likely as its share; nil if no core has keys to evict.
+    /// A random core, weighted by its share; nil if no core has keys to evict.
     func drawCore(_ random: UInt32) -> CoreID? {
         let all = accounts[accounts.count - 1].sharesEnd.load(ordering: .relaxed)
         guard all > 0 else { return nil }
@@ -121,7 +122,7 @@ final class NodeEviction: Sendable {
     /// Announces bytes that the caller then has to `charge` or `withdraw`.
     func announce(_ bytes: Int) { debts.add(bytes, ordering: .relaxed) }
 
-    /// The same, unless the debts are no longer `owed`: of the cores that see one excess, one deals it out.
+    /// Announces bytes only if the debts still equal `owed`. So if several cores see the same excess, only one of them assigns it.
     func announce(_ bytes: Int, ifOwed owed: Int) -> Bool {
         debts.compareExchange(expected: owed, desired: owed + bytes, ordering: .relaxed).exchanged
     }

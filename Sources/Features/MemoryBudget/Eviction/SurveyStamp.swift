@@ -1,16 +1,16 @@
 import Reactor
 
-/// What a core's keys were like when it last took part in the survey. A new one is outdated. Lives on one core.
+/// The state of a core's keys when it last added a sample to the survey. The default value is always outdated. Lives on one core.
 struct SurveyStamp {
     var keys = 0
     var changes: UInt64 = 0
-    /// The shares were set then too.
+    /// Whether that survey also recomputed the shares.
     var setShares = false
     var at: Instant?
     /// Keys evicted since.
     var evicted = 0
 
-    /// Reads and new deadlines change what keys are worth without changing their number.
+    /// A sample is renewed after this time too, because reads and new TTLs change the scores of keys without changing their number.
     private static var nanosMax: UInt64 { 100_000_000 }
 
     func isOutdated(keys now: Int, changes current: UInt64, isEvicting: Bool, at instant: Instant) -> Bool {

@@ -1,7 +1,7 @@
-/// How much a core's recent victims have freed for each byte that they counted for. Lives on one core.
+/// The ratio (yield) of the bytes that a core's recent victims have freed to the bytes of debt that they have paid. Lives on one core.
 ///
-/// No key counts for more than a portion, so a core with larger keys frees more than it is dealt. The dealer allows for that.
-/// Otherwise it would deal too many portions, and the cores with small keys would lose more than their part.
+/// A key pays at most one portion of debt, so a core with larger keys frees more than it owes. `Evictor.deal` scales debts by the yield.
+/// Otherwise it would assign too many portions, and cores with small keys would evict more than their share.
 struct VictimSizes {
     private var freed = 0
     private var counted = 0
@@ -13,7 +13,7 @@ struct VictimSizes {
     var yield: Int { counted > 0 ? max(Self.one, freed * Self.one / counted) : Self.one }
 
     mutating func add(keys: Int, freed: Int, counted: Int, limit: Int) {
-        // A giant key says nothing about the next one.
+        // A huge key counts as a 64th of the limit, so that one outlier does not distort the yield.
         self.freed += min(freed, keys * (limit / 64))
         (self.counted, self.keys) = (self.counted + counted, self.keys + keys)
         if self.keys > 128 || self.freed > limit / 16 {

@@ -8,7 +8,7 @@ import Wire
 extension CoreState {
     // MARK: Sending
 
-    /// What has to be done about a turn's writes before anybody hears of them.
+    /// Passes a turn's writes to the read copies, the journal and subscribers, before any other core or client can learn of them.
     @inline(__always)
     mutating func prepareMail() {
         if !ordering.locking.isEmpty || !ordering.relay.isEmpty { launchOpenSteps() }
@@ -36,9 +36,9 @@ extension CoreState {
         }
     }
 
-    /// Works off what other cores, and this one itself, have said: of each so much that the replies to it stay bounded. They
-    /// leave at the end of the turn; the rest has its turn after that. Nor does it take longer than a slice, but for a
-    /// message or two: then whoever comes behind is the first next time.
+    /// Handles the mail from other cores, and then that from this one. It stops with a sender when the replies reach `servedBytesMax`, and
+    /// with all senders when the time slice ends. The remaining mail waits for the next turn, in which the senders that were not served go
+    /// first.
     mutating func drainMail() {
         if coreCount > 1 {
             let hasMail = office.takeInMail()
@@ -63,7 +63,7 @@ extension CoreState {
         office.rotateSenders(by: served)
     }
 
-    /// Works off what one core has said. False if there is no time left for others.
+    /// Handles one sender's mail. Returns false if the time slice has ended.
     private mutating func drainMail(of sender: CoreID) -> Bool {
         servedBytes = 0
         while servedBytes < Self.servedBytesMax, let message = office.take(from: sender) {
@@ -75,10 +75,10 @@ extension CoreState {
         return true
     }
 
-    /// Bytes of replies to one core after which the others, and our own clients, come first.
+    /// After so many bytes of replies to one core, the other cores and this core's clients are served first.
     private static var servedBytesMax: Int { 8 << 20 }
 
-    /// Mail to oneself. Handling it may produce more; all of it is worked off.
+    /// Handles the mail that this core has sent to itself, including any that this produces.
     mutating func deliverToSelf() {
         while outbox.hasMail(for: id) {
             var messages: [Message] = []
@@ -94,7 +94,7 @@ extension CoreState {
     /// Handles a message from the inbox. A wave runs at its fence's time, and nothing ahead of it may expire a key that was alive then.
     @inline(__always)
     private mutating func open(_ message: Message) {
-        // Whoever writes knows that the node is prepared.
+        // The sender may have seen the node become ready before this core has, and its message may be a write.
         if awaitsStart { beginStartIfPrepared() }
         let wave = office.dueWaveMillis
         if let wave { clock.enterWave(at: UnixMillis(rawValue: wave)) } else { advanceTime() }
@@ -116,10 +116,10 @@ extension CoreState {
 
     // MARK: Replies
 
-    /// Replies have come back: each goes to its place.
+    /// Hands each reply of a batch that has come back to whoever asked for it.
     mutating func deliver(_ batch: HopBatch) {
         precondition(batch.origin == id, "a batch comes home")
-        // A step to the next shard is asked for at the same time.
+        // A SCAN or RANDOMKEY in a transaction goes on to the next shard, and must do so at the time of that transaction.
         let stopped = batch.timeOfHolders.map { clock.stop(at: $0) }
         deliverAll(batch.body)
         if let stopped { clock.resume(stopped) }

@@ -8,13 +8,13 @@ import Scripting
 import Service
 import Wire
 
-// Requests that cannot run when their turn in a batch has come: a step holds their keys, or memory is short.
+// Requests in a batch that cannot run yet, because a step has locked their keys or memory is short.
 extension CoreState {
     /// Whether a request of a batch has to wait for a step that holds one of its keys; if so it is set aside.
     @inline(never)
     mutating func waitsForLock(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID) -> Bool {
         let request = body.requests[index]
-        // Scripts and WATCH take their places themselves.
+        // Scripts and WATCH join the lock queues by themselves.
         guard !request.flags.contains(.holdsKeys), request.attachment == nil || request.command == .exec
         else {
             return false
@@ -39,7 +39,7 @@ extension CoreState {
         setAside(single, keys)
     }
 
-    /// Appends the keys of requests, and those that are watched here. False if one of the requests concerns all there are.
+    /// Appends the keys of some requests, and the watched keys on this shard. Returns false if one of the requests needs every key.
     func listLockKeys(
         of requests: Range<Int>, in body: borrowing HopBatch.Body, _ watched: WatchList,
         to list: inout [Locks.Key]
@@ -66,12 +66,12 @@ extension CoreState {
 
     mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?) {
         single.mark = ordering.holds.mark
-        // Waiting for the whole shard, it cannot be overtaken by a later request for another key.
+        // In strict order the request waits for the whole shard, so that a later request for another key cannot overtake it.
         ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
         statistics.counters.requestsDelayedByCalls += 1
     }
 
-    /// Appends the keys of a request that runs on this shard alone. False if it looks at all there are.
+    /// Appends the keys of a request that runs on this shard alone. Returns false if it needs every key.
     func listLockKeys(of call: borrowing Call, to list: inout [Locks.Key]) -> Bool {
         let profile = commands.profile(of: call.command)
         if case .everyShard = profile.route { return false }
@@ -85,7 +85,7 @@ extension CoreState {
         return true
     }
 
-    /// A request that waited may run; its reply travels alone.
+    /// Runs a request that was set aside, and sends its reply in a batch of its own.
     mutating func serveWaiting(_ batch: HopBatch) {
         // It has been refused meanwhile.
         guard !batch.body.isEmpty else { return }
@@ -98,7 +98,7 @@ extension CoreState {
         ordering.holds.end(batch.timeHold.take())
         if let stopped {
             clock.resume(stopped)
-            // Nobody is served while the clock is stopped.
+            // Blocked clients were not served while the clock was stopped.
             serveWaiters()
         }
         outbox.post(.replies(batch), to: batch.origin)
@@ -130,7 +130,7 @@ extension CoreState {
         if let place = body.requests[index].attachment,
             case .exec(_, let watched) = body.attachments[Int(place)]
         {
-            // That ends the watches.
+            // Checking the watches also removes them.
             _ = hasChanged(watched)
         }
     }
@@ -209,7 +209,7 @@ extension CoreState {
             ordering.roomWaits.append(hold)
             setAside(at: index, &body, of: origin, keys)
             return false
-        // What it stores has taken memory as a request already.
+        // The write cannot wait. It may run if it stores no more than its request, whose bytes are in memory already.
         case .later:
             guard body.requests[group].contains(where: \.command.mayOutgrowRequest) else { return true }
         case .groupIsFull(let group): error = memory.groups.refusalOfFull(group)
@@ -247,7 +247,7 @@ extension CoreState {
         return true
     }
 
-    /// After that: the error if there is no room for the result.
+    /// The error for a step's result that does not fit, after `waitsForRoom` has returned false.
     mutating func refusalOfResult(of step: Step) -> String? {
         guard isOverMemory else { return nil }
         return switch admitResult(of: step, mayWait: false) {
@@ -257,8 +257,9 @@ extension CoreState {
         }
     }
 
-    /// A step that waits here holds its keys on other cores, which may be all that they could evict.
-    /// - Parameter wholeShards: only a step that takes the whole shard counts.
+    /// Whether a step across cores is waiting on this shard. It has locked its keys on the other cores, and those may be the only keys that
+    /// they could evict.
+    /// - Parameter wholeShards: only a step that locks the whole shard counts.
     private func keepsOthersFromEvicting(wholeShards: Bool = false) -> Bool {
         ordering.locks.visitors.contains {
             guard case .call(let step) = $0, step.parts.count > 1 else { return false }

@@ -17,7 +17,7 @@ extension CoreState {
     /// A larger write across cores is a step of its own.
     static var waveBytesMax: Int { 64 << 10 }
 
-    /// At the start of a turn, when the last one's wave has run here or waits for locks.
+    /// Starts a turn's wave. The previous wave has run on this core by now, or is waiting for locks.
     @inline(__always)
     mutating func beginWave() {
         if !ordering.waves.members.isEmpty { releaseWaveMembers() }
@@ -36,7 +36,7 @@ extension CoreState {
         ordering.waves.members.append(connections[index].socket)
     }
 
-    /// Where a connection's next request for a core gathers.
+    /// The lane of the outbox that takes a connection's next request for a core.
     @inline(__always)
     mutating func lane(to core: CoreID, of index: ConnectionIndex, isLocking: Bool = false) -> Outbox.Lane {
         if isLocking { return outbox.lockingLane(of: core) }
@@ -47,20 +47,21 @@ extension CoreState {
         return outbox.ownLane
     }
 
-    /// Whether the shards can run their shares of a write without asking each other: none of them can refuse its own.
+    /// Whether a write can be divided among shards without a round of agreement. That needs certainty that no shard will refuse its share.
     func mayDivideWrite(of byteCount: Int, storesValues: Bool) -> Bool {
         sharesSteps && byteCount <= Self.waveBytesMax
             && (!storesValues || node.multiWrites.haveRoom && byteCount <= shard.entryBytesSure)
     }
 
-    /// Whether a request travels in the `LockingWave`. A write does so while a long script runs too: only there it can get BUSY.
+    /// Whether a request travels in the `LockingWave`. With a journal, writes across cores do, and so do requests that follow a step.
+    /// Without one, a write across cores does while a long script runs, because only a step can be refused with BUSY on all cores at once.
     @inline(__always)
     func needsLockingWave(writesAcrossCores: Bool, isBehindSteps: Bool) -> Bool {
         effects.isOn || journaling.startsExpected > 0
             ? writesAcrossCores || isBehindSteps : writesAcrossCores && !node.scripting.running.isEmpty
     }
 
-    /// What the connection sends next is ordered behind its steps.
+    /// Sends the connection's open steps, so that its next request is ordered behind them.
     mutating func followSteps(_ index: ConnectionIndex, isLocking: Bool) {
         if isLocking { return launchRelay() }
         launchOpenSteps()
@@ -86,7 +87,7 @@ extension CoreState {
                 needsStalledCore: hasStalledCores() && needsStalledCore(call.command, call.arguments))
             withKeys(of: call) { $0.joinLockingWave(index, member, keys: $1) }
         } else if call.flags.contains(.holdsKeys) {
-            // Inside a transaction no fence keeps what follows behind it.
+            // Inside a transaction there is no fence. The keys are noted as those of a step, so that later requests wait for this one.
             withKeys(of: call) { $0.noteStep(of: index, on: $1) }
         }
         if let owner {
@@ -151,7 +152,7 @@ extension CoreState {
         _ client: Step.Client, isTransaction: Bool, isWrite: Bool, isLocking: Bool, isFenced: Bool
     ) -> Int32 {
         let wave = ordering.waves.open(isLocking: isLocking)
-        // It has been admitted, so whoever waits for the node's writes must see it.
+        // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { node.multiWrites.begin(on: id) }
         if isWrite || isTransaction { statistics.counters.multiShardCalls &+= 1 }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
@@ -161,7 +162,7 @@ extension CoreState {
 
     // MARK: Transactions
 
-    /// Gives each core one share of a transaction: an EXEC with the commands, or the parts of them, that it has the keys of.
+    /// Gives each core one share of a transaction: an EXEC with the commands, or the parts of commands, whose keys that core owns.
     mutating func divide(
         _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isLocking: Bool
     ) {
@@ -239,7 +240,7 @@ extension CoreState {
 
     // MARK: Replies
 
-    /// A request has all its shares.
+    /// Writes and delivers the reply to a divided request, once all of its shares have come back.
     mutating func answer(request number: Int, of wave: Int32) {
         let request = ordering.waves[wave].requests[number]
         let (client, ticket, version) = request.client
@@ -267,7 +268,8 @@ extension CoreState {
         ordering.giveBack(&reply)
     }
 
-    /// The shards have counted a divided command and its time. The logs need all of its arguments.
+    /// Adds a divided command to the logs of slow and large commands. The shards have counted it, but only the origin has all of its
+    /// arguments.
     @inline(__always)
     private mutating func note(_ command: Wave.Command, of wave: Int32, _ client: ClientID) {
         guard command.merge != nil else { return }
@@ -285,7 +287,7 @@ extension CoreState {
         swap(&copies, &ordering.waves[wave].copies)
     }
 
-    /// A batch with shares of a wave has been delivered.
+    /// Frees a wave for reuse if all of its requests have their replies.
     mutating func recycleIfAnswered(wave: Int32) {
         guard ordering.waves[wave].awaited == 0 else { return }
         if ordering.waves[wave].hasWrites { node.multiWrites.end(on: id) }

@@ -9,10 +9,12 @@ import Wire
 
 // The step of a `LockingWave`: on its origin, and on the cores that own its keys.
 extension CoreState {
-    /// Before a request takes its place among the replies and enters the locking lanes.
-    /// - Parameter keys: nil for all there are.
+    /// Adds a request to the open locking wave, or to a new one. Call it before the request gets its reply ticket and enters the locking
+    /// lanes.
+    /// - Parameter keys: nil if the request needs every key.
     mutating func joinLockingWave(_ index: ConnectionIndex, _ member: LockingWave.Member, keys: [LockKey]?) {
-        // A blocked client gets what one request has pushed before the next one can, and is served only between steps.
+        // A blocked client must get a pushed element before the next request can take it, and is served only between steps. So while clients
+        // are blocked, requests with a common key travel in separate waves.
         let hasWaiters = !member.isReplayed && node.waiterCount.value.load(ordering: .relaxed) > 0
         if ordering.locking.isFull || ordering.locking.needsStalledCore != member.needsStalledCore
             || hasWaiters && ordering.lockingKeys.overlaps(keys)
@@ -27,7 +29,7 @@ extension CoreState {
     /// A core counts as stalled when one of its turns has taken so long.
     private static var stallMillis: UInt64 { 20 }
 
-    /// Whether any other core is stalled. It looks at them once in a millisecond.
+    /// Whether any other core is stalled. The cores are checked at most once in a millisecond.
     @inline(__always)
     mutating func hasStalledCores() -> Bool {
         if ordering.stalled.at != clock.present { findStalledCores() }
@@ -134,7 +136,7 @@ extension CoreState {
 }
 
 extension HopBatch.Body {
-    /// Of served shares of MSETs and DELs: the divided commands whose replies are neither an error nor 0.
+    /// The divided MSETs and DELs that have changed a key in this batch: those whose share has answered neither an error nor 0.
     fileprivate var commandsThatChanged: [Int] {
         var changed: [Int] = []
         changed.reserveCapacity(requests.count)

@@ -21,10 +21,10 @@ extension CoreState {
         outbox.post(.replies(batch), to: batch.origin)
     }
 
-    /// Executes all requests of a batch in their order; the replies stand in it then.
-    /// - Parameter mayWait: false if the keys are held for them, or have just become free.
+    /// Executes all requests of a batch in their order, and writes the replies into the batch.
+    /// - Parameter mayWait: false if the requests' keys are locked for them, or have just become free.
     mutating func serveAll(_ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool) {
-        // All buckets, then entries and values while others are served, as for our own requests.
+        // Prefetches all buckets first. Entries and values are prefetched a few requests ahead of the one that runs.
         for index in body.requests.indices {
             shard.prefetchBucket(body.requests[index].hash, in: body.requests[index].database)
         }
@@ -106,7 +106,7 @@ extension CoreState {
         @inline(never) get { shard.loans?.reduce(0) { $0 + $1.loan.byteCount } ?? 0 }
     }
 
-    /// They belong to the reply that is being written, which in a transaction is that of EXEC.
+    /// Attaches the values that the shard has lent to the reply that is being written. In a transaction, that is the reply to EXEC.
     @inline(never)
     private mutating func keepLoans(in body: inout HopBatch.Body) {
         guard let loans = shard.loans.take(), !loans.isEmpty else { return }
@@ -141,13 +141,14 @@ extension CoreState {
                 shard.loans = [PlacedLoan(loan, frameEnd: replies.buffer.count)]
             }
         } else if answersByKey {
-            // The DEL of a key that it finds expired belongs into its transaction's block, behind a SWAPDB.
+            // If this MGET finds a key expired, the DEL must enter the journal in its transaction's block, after any SWAPDB of that
+            // transaction.
             let isHeld = effects.isOn && call.flags.contains(.holdsKeys)
             let holder = isHeld ? beginCollecting(forTransactionOf: call) : nil
             Executor.getEach(call, on: &shard, reply: &replies, lengths: &answerLengths)
             if let holder { endCollecting(for: holder) }
         } else {
-            // The other shards store their parts whatever happens here.
+            // A share of an MSET must not fail, because the other shards store theirs regardless. So it may use the shard's reserve.
             let usesReserve = isShare && call.command == .mset
             if usesReserve { shard.allowReserve(true) }
             if effects.isOn {

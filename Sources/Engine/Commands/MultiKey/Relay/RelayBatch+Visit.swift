@@ -4,9 +4,9 @@ import Wire
 extension RelayBatch {
     /// What the core does after a visit.
     package enum Next {
-        /// Sends the run to the other side, from which it comes back.
+        /// Sends the batch to the other side, which will send it back.
         case travel
-        /// The same, but it does not come back: the keys here are free.
+        /// Sends the batch to the other side for good, and releases the keys on this side.
         case leave
         /// Serves the clients that are blocked on the run's keys, makes room, and visits again. No member is half done.
         case serveWaiters
@@ -18,19 +18,20 @@ extension RelayBatch {
         /// The members before this one are done.
         var firstOpen = 0
         var underWay = 0
-        /// A bit for each side: it has been visited; it has freed its keys; a member has written a key there that a client is blocked on,
-        /// or has passed `Terms.usedBytesMax`. That client, or eviction, comes before the members that have not started.
+        /// Each has a bit for each side. `visited`: the batch has been there. `left`: the side has released its keys. `woken`: a member has
+        /// written a key there that a client is blocked on, or has passed `Terms.usedBytesMax`. No further member starts until that client
+        /// has been served, or eviction has run.
         var (visited, left, woken): (UInt8, UInt8, UInt8) = (0, 0, 0)
     }
 
-    /// What a visit uses beside the shard and the journal.
+    /// The settings and limits of one visit.
     package struct Terms {
         let side: UInt8
         let mayLeave: Bool
         let cyclesMax: UInt64
         /// When the shard uses more, no more members start in this visit.
         package var usedBytesMax: Int?
-        /// The error for members that would store a judged result on this side.
+        /// The error for members that `judgeLast` has marked, if this side has no memory for their results.
         package var refusal: String?
 
         /// - Parameters:
@@ -50,7 +51,7 @@ extension RelayBatch {
         let here: UInt8 = 1 << terms.side
         begin(terms.side, on: shard)
         let isAlone = cores.second < 0 || progress.left != 0
-        // Moved out, so that spans over them can be held while the rest changes.
+        // These fields are moved into locals, so that spans over them can be held while other fields change.
         var requests = exchange(&bytes, with: ByteBuffer())
         var parcels = exchange(&arrived, with: ByteBuffer())
         var (list, counts) = (exchange(&members, with: []), exchange(&keys, with: []))
@@ -190,7 +191,7 @@ extension RelayBatch {
     // that the leader succeeds: it takes the next element. At the destination it turns back if that was wrong.
     // Likewise a pop may see which keys are empty while earlier pops are under way, and turns back if they are not done by its next visit.
 
-    /// SMOVE compares its member with those ahead of it.
+    /// At most so many SMOVEs travel together, because each compares its set member with those of all the others.
     private static var setMovesAheadMax: Int32 { 32 }
 
     private static func joinsLeader(
@@ -199,7 +200,7 @@ extension RelayBatch {
     ) -> Bool {
         guard members[number].leader >= 0 else { return false }
         var leader = members[Int(members[number].leader)]
-        guard leader.state == .underWay, leader.stage == 1 else { return false }
+        guard leader.state == .underWay, leader.stage == .crossed else { return false }
         (members[number].rank, members[number].takesFromFront) = (leader.rank + 1, leader.takesFromFront)
         guard leader.kind == .setMove else { return true }
         let name = arguments(of: members[number], bytes, ranges)[3]
@@ -223,7 +224,8 @@ extension RelayBatch {
         return true
     }
 
-    /// Whether a member that has started ahead of its turn has to start again. A client that has been woken comes first, too.
+    /// Resets a member that has started early, and returns true, if the members that it relied on have not succeeded or a blocked client has
+    /// to be served first.
     private static func turnsBack(
         _ number: Int, in members: inout MutableSpan<RelayMember>, _ uses: Span<KeyUse>, _ keys: Span<Key>,
         _ progress: inout Progress
@@ -232,7 +234,7 @@ extension RelayBatch {
         if members[number].isEarly {
             members[number].isEarly = false
             mayGoOn = isReady(uses, keys)
-        } else if members[number].leader >= 0, members[number].rank > 0, members[number].stage == 1 {
+        } else if members[number].leader >= 0, members[number].rank > 0, members[number].stage == .crossed {
             let state = members[Int(members[number].leader)].state
             mayGoOn = state == .underWay || state == .done
         } else {

@@ -4,7 +4,7 @@ import Wire
 /// Multi-key commands that one core has received one after the other, and whose keys all lie on the same two shards, its **sides**. They share
 /// one set of locks, and their messages. Belongs to one core at a time.
 ///
-/// When both sides hold their keys, the run travels between them. In each `visit` every member does what it can on that shard, and takes
+/// When both sides hold their keys, the batch travels between them. In each `visit` every member does what it can on that shard, and takes
 /// along what the other one needs:
 ///
 ///     LMOVE a b      a: copies the element       b: pushes it       a: pops it
@@ -18,17 +18,17 @@ package struct RelayBatch: ~Copyable {
         let hash: KeyHash
         let database: DatabaseIndex
         let side: UInt8
-        /// How often members name it, and how often to write it; and the same for those that are done.
+        /// How often members name the key, and how often they write it. The last two count only the members that are done.
         var uses: Int32 = 0
         var writes: Int32 = 0
         var usesDone: Int32 = 0
         var writesDone: Int32 = 0
         var lastMember: Int32 = -1
-        /// A member that is no pop writes it, so it may not stay empty.
+        /// A member other than a pop writes the key, so an empty key may get elements.
         var mayGrow = false
     }
 
-    /// A run holds all its keys at once, so it is short. A larger request is a call of its own.
+    /// A batch locks all of its keys at once, so it is kept short. A larger request becomes a step of its own.
     private static var membersMax: Int { 256 }
     private static var usesMax: Int { 2048 }
     private static var bytesMax: Int { 128 << 10 }
@@ -47,7 +47,7 @@ package struct RelayBatch: ~Copyable {
     var keys: [Key] = []
     /// Finds a key by its hash: linear probing over positions in `keys`, at most half full. -1 is empty.
     private var table: [Int16] = []
-    /// What all members use: the time and the limits of the latest.
+    /// The time and the limits of the member that was added last. All members run with them.
     var setting = (
         now: UnixMillis(rawValue: 0), lateMillis: Int32(0), stringLengthMax: 0, databaseCount: 0, maxMemory: 0
     )
@@ -60,17 +60,17 @@ package struct RelayBatch: ~Copyable {
 
     package init() {}
 
-    /// A larger buffer is freed when the run is over.
+    /// A larger buffer is freed when the batch is done.
     static var keptBytesMax: Int { 1 << 20 }
 
     package var count: Int { members.count }
 
-    /// Memory that it takes, about.
+    /// The approximate memory of its buffers.
     package var capacity: Int {
         bytes.capacity + arrived.capacity + work.leaving.capacity + work.reply.buffer.capacity
     }
 
-    /// Adds a command with the route `multiKey`. False if it does not fit into this run, or has keys on a third core.
+    /// Adds a command with the route `multiKey`. False if it does not fit into this batch, or has keys on a third core.
     /// - Parameter owner: the core of a key.
     package mutating func append(
         _ call: borrowing Call, version: RESPVersion, on shard: borrowing Shard, owner: (RawSpan) -> Int
@@ -103,7 +103,7 @@ package struct RelayBatch: ~Copyable {
             bytes: bytes.count..<bytes.count + size,
             ranges: ranges.count..<ranges.count + call.arguments.count,
             uses: first..<uses.count)
-        // Rounds that change both sides (XREADGROUP) need the journal block of a call.
+        // A command in rounds that changes both sides (XREADGROUP) needs a step of its own, whose records enter the journal as one block.
         guard member.kind != .rounds || writes == .none else {
             uses.removeLast(indices.count)
             return false
@@ -124,7 +124,7 @@ package struct RelayBatch: ~Copyable {
         members[members.count - 1].limiter = Int32(work.limiters.count - 1)
     }
 
-    /// The latest member may store far more than it has brought, so `Terms.refusal` applies to it.
+    /// Marks the latest member as one that may store far more than its request, so that `Terms.refusal` applies to it.
     package mutating func judgeLast() {
         let last = members.count - 1
         for use in uses[members[last].uses] where use.isWritten { members[last].judgedSides |= 1 << use.side }

@@ -7,7 +7,7 @@ struct RelayMember {
     /// Which function of `RelayVisit` runs it.
     enum Kind: UInt8 {
         case oneSide, listMove, setMove, firstPop, transfer, pairs, strings, algebra, oneSource, rounds
-        /// Only its write is left, which it has brought along.
+        /// The member has computed its result on the other side, and only has to store it.
         case store
 
         init(of command: CommandID) {
@@ -30,7 +30,17 @@ struct RelayMember {
 
     enum State: UInt8 { case waiting, underWay, done, failed }
 
-    /// Its share of the run's buffers.
+    /// Which of its visits comes next.
+    enum Stage: UInt8 {
+        /// The first one, on `firstSide`. A move reads its source there.
+        case start
+        /// The second one, on the other side. A move writes its destination there.
+        case crossed
+        /// The third one, on `firstSide` again. A move removes from its source there.
+        case returned
+    }
+
+    /// Where its request, argument ranges and keys lie in the batch's buffers.
     let bytes: Range<Int>
     let ranges: Range<Int>
     let uses: Range<Int>
@@ -39,9 +49,9 @@ struct RelayMember {
     let database: DatabaseIndex
     let version: RESPVersion
     let flags: CallFlags
-    /// A bit for each side that has keys of it.
+    /// A bit for each side that owns one of its keys.
     let sides: UInt8
-    /// Where it starts: with a source.
+    /// The side of its first visit, which owns one of its source keys.
     let firstSide: UInt8
     /// Its client, if that has tracking on.
     var author: ClientAddress?
@@ -54,21 +64,22 @@ struct RelayMember {
 
     var kind: Kind
     var state = State.waiting
-    /// How far it is. What the numbers mean depends on `kind`; it starts with 0.
-    var stage: UInt8 = 0
-    /// Of a move: the earlier one between the same keys that it may travel with, or -1.
+    var stage = Stage.start
+    /// For LMOVE and SMOVE: the earlier move between the same keys with which this one may travel, or -1.
     var leader: Int32 = -1
-    /// Of a move: how many travel ahead of it. Of a pop: see `FirstPop.visit`.
+    /// For a move: the number of moves between the same keys that travel ahead of it. For a pop: see `FirstPop.visit`.
     var rank: Int32 = 0
     var firstUntried: Int32 = 0
-    /// A pop that has started before those that it conflicts with are done, and may only look.
+    /// It is a pop that has started before the members that it conflicts with are done. It may look for empty keys, but not pop.
     var isEarly = false
     var takesFromFront = false
     /// The source of an SMOVE has the member.
     var isFound = false
-    /// One side has no room for its pairs.
+    /// The first side's sources of a set operation were too large to copy.
+    var hasLargeSources = false
+    /// One side has no memory for its keys of an MSETNX or MSETEX.
     var lacksRoom = false
-    /// What the value of a RENAME takes at its destination.
+    /// The memory that the value of a RENAME uses at its destination.
     var movedBytes = 0
     /// Its place in `RelayVisit.writes` or `RelayVisit.rounds`.
     var carried: Int32 = -1
@@ -76,7 +87,7 @@ struct RelayMember {
     var isHalfWritten = false
     /// Its place in `HeldRecords`.
     var held: Int32 = -1
-    /// What its latest visit has copied, and its reply, in the run's buffers.
+    /// Where the bytes that its latest visit has copied (its parcel), and its reply, lie in the batch's buffers.
     var parcel = 0..<0
     var reply = 0..<0
     var cycles: UInt64 = 0
@@ -91,8 +102,10 @@ struct RelayMember {
         firstSide = sides == 3 && writes == .first ? 1 - first.side : first.side
     }
 
-    /// It has changed nothing so far.
-    mutating func startAgain() { (state, stage, rank, firstUntried, isEarly) = (.waiting, 0, 0, 0, false) }
+    /// Resets a member that has not changed any key yet.
+    mutating func startAgain() {
+        (state, stage, rank, firstUntried, isEarly) = (.waiting, .start, 0, 0, false)
+    }
 }
 
 /// One key among a member's arguments.

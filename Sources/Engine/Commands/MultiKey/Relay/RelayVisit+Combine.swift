@@ -41,7 +41,7 @@ extension RelayVisit {
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         let sources = keys.extracting((call.command == .bitop ? 1 : 0)..<keys.count)
-        guard member.stage == 0 else {
+        guard member.stage == .start else {
             switch call.command {
             case .bitop: try joinBits(call, sources, parcel, on: &shard, effects: &effects)
             case .lcs: try compareStrings(call, sources, parcel, on: &shard)
@@ -68,7 +68,7 @@ extension RelayVisit {
                 leaving.append(word: id == nil ? Copies.missing : Copies.wrongKind, length: 8)
             }
         }
-        member.stage = 1
+        member.stage = .crossed
         return .leave
     }
 
@@ -163,34 +163,25 @@ extension RelayVisit {
 
     // MARK: Sets and sorted sets
 
-    private enum AlgebraStage: UInt8 {
-        case first
-        /// The first side's sources have come along.
-        case copied
-        /// The first side's sources are large.
-        case tooLarge
-        /// The second side's sources have come along.
-        case copiedBack
-    }
-
-    /// SINTER, ZUNIONSTORE and their like.
+    /// Intersections, unions and differences. The first side copies its sources for the second. If they are too large, the second side
+    /// copies its own for the first. If those are too large as well, the command runs in rounds.
     mutating func combineSets(
         _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
-        let stage = AlgebraStage(rawValue: member.stage) ?? .first
+        let stage = member.stage
         let request = try AlgebraRequest(call)
         let sources = keys.extracting(keys.count - request.sources.count..<keys.count)
         var areAllHere = true
         for index in sources.indices where sources[index].side != side { areAllHere = false }
-        if stage == .first && !areAllHere || stage == .tooLarge {
+        if stage == .start && !areAllHere || stage == .crossed && member.hasLargeSources {
             if try copySets(request, sources, call, on: &shard) {
-                member.stage = (stage == .first ? AlgebraStage.copied : .copiedBack).rawValue
-                return stage == .first || !keys[0].isWritten ? .leave : .travel
+                member.stage = stage == .start ? .crossed : .returned
+                return stage == .start || !keys[0].isWritten ? .leave : .travel
             }
-            if stage == .first {
+            if stage == .start {
                 try copyCandidates(request, sources, call, on: &shard)
-                member.stage = AlgebraStage.tooLarge.rawValue
+                (member.stage, member.hasLargeSources) = (.crossed, true)
                 return .travel
             }
             if try reachesLimit(request, sources, call, candidates: parcel, on: &shard) { return .done }
@@ -198,7 +189,7 @@ extension RelayVisit {
             return try runRounds(&member, call, keys, plan, on: &shard, effects: &effects)
         }
         // A key counts as one hit or miss.
-        let (mode, side) = (stage == .copiedBack ? .peek : call.reading, side)
+        let (mode, side) = (stage == .returned ? .peek : call.reading, side)
         var copies = Copies()
         let writes = try SetAlgebra.combine(request, call, on: &shard, reply: &reply) {
             index, shard throws(CommandError) in

@@ -4,13 +4,13 @@ import Wire
 // Commands that take something from one key to another: the source is read, the destination is written, which may fail, and only then
 // is the source changed.
 extension RelayVisit {
-    /// LMOVE and its like.
+    /// LMOVE, RPOPLPUSH and their blocking forms.
     mutating func moveElement(
         _ member: inout RelayMember, _ call: borrowing Call, _ element: RawSpan, on shard: inout Shard,
         effects: inout EffectLog
     ) throws(CommandError) -> Step {
         switch member.stage {
-        case 0:
+        case .start:
             let rank = Int(member.rank)
             let end: End = member.takesFromFront ? .front : .back
             guard rank == 0 || (try? ListMove(call, version: reply.version))?.from == end else {
@@ -25,18 +25,18 @@ extension RelayVisit {
             }
             let view = shard.view(of: list)
             leaving.append(view[move.from == .front ? rank : list.count - 1 - rank].key)
-            (member.stage, member.takesFromFront) = (1, move.from == .front)
+            (member.stage, member.takesFromFront) = (.crossed, move.from == .front)
             return .travel
-        case 1:
+        case .crossed:
             let isFront = try ListMove(call, version: reply.version).to == .front
             let isPushed = execute(
                 isFront ? .lpush : .rpush, isFront ? "LPUSH" : "RPUSH", key: 2, element, of: call, on: &shard,
                 effects: &effects)
             guard isPushed else { return .failed }
             reply.bulk(element)
-            (member.stage, member.isHalfWritten) = (2, true)
+            (member.stage, member.isHalfWritten) = (.returned, true)
             return .leave
-        default:
+        case .returned:
             let isFront = member.takesFromFront
             _ = execute(
                 isFront ? .lpop : .rpop, isFront ? "LPOP" : "RPOP", key: 1, nil, of: call, on: &shard,
@@ -51,27 +51,27 @@ extension RelayVisit {
     ) throws(CommandError) -> Step {
         let name = call.arguments[3]
         switch member.stage {
-        case 0:
+        case .start:
             let set = try shard.writeCollection(.set, call)
             guard set.exists else {
                 guard member.rank == 0 else { return .wait }
                 reply.integer(0)
                 return .done
             }
-            (member.stage, member.isFound) = (1, shard.view(of: set).contains(name))
+            (member.stage, member.isFound) = (.crossed, shard.view(of: set).contains(name))
             return .travel
-        case 1 where member.isFound:
+        case .crossed where member.isFound:
             guard execute(.sadd, "SADD", key: 2, name, of: call, on: &shard, effects: &effects) else {
                 return .failed
             }
             reply.integer(1)
-            (member.stage, member.isHalfWritten) = (2, true)
+            (member.stage, member.isHalfWritten) = (.returned, true)
             return .leave
-        case 1:
+        case .crossed:
             _ = try shard.writeCollection(.set, call, key: 2)
             reply.integer(0)
             return .done
-        default:
+        case .returned:
             _ = execute(.srem, "SREM", key: 1, name, of: call, on: &shard, effects: &effects)
             return .done
         }
@@ -83,24 +83,24 @@ extension RelayVisit {
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         let isCopy = call.command == .copy
-        guard member.stage < 2 else {
+        guard member.stage != .returned else {
             let changes = shard.changes
             _ = MultiKey.apply(.remove(1, in: call.database), of: call, on: &shard, effects: &effects)
-            // The other half has been counted where it was stored.
+            // A RENAME counts as one change, and the destination has counted it already.
             if shard.changes != changes { shard.joinChanges() }
             movedBytes.removed += member.movedBytes
             return .done
         }
         let options = isCopy ? try CopyOptions(call) : nil
         let database = options?.database ?? call.database
-        if member.stage == 0 {
+        if member.stage == .start {
             guard let id = shard.find(keys[0], of: call, isCopy ? call.reading : call.writing) else {
                 guard isCopy else { throw .noSuchKey }
                 reply.integer(0)
                 return .done
             }
             load(id, for: &member, call, to: database, on: &shard)
-            member.stage = 1
+            member.stage = .crossed
             return isCopy ? .leave : .travel
         }
         let replaces = options?.replaces ?? (call.command == .rename)
@@ -117,13 +117,14 @@ extension RelayVisit {
         }
         if call.command == .rename { reply.ok() } else { reply.integer(1) }
         guard !isCopy else { return .done }
-        (member.stage, member.isHalfWritten) = (2, true)
+        (member.stage, member.isHalfWritten) = (.returned, true)
         member.movedBytes = max(0, shard.usedBytes - before)
         movedBytes.stored += member.movedBytes
         return .leave
     }
 
-    /// Takes a value along. A renamed one is as popular as before; a copy is new, and its key's own.
+    /// Copies a value for the other side. RENAME keeps the source's access frequency, and whether OBJECT REFCOUNT reports it as a shared
+    /// integer. COPY's destination gets the frequency of a new key, and is never reported as shared.
     private mutating func load(
         _ id: EntryID, for member: inout RelayMember, _ call: borrowing Call, to database: DatabaseIndex,
         on shard: inout Shard

@@ -9,17 +9,17 @@ package protocol ReplyLimiter: AnyObject {
     func end(_ reply: inout ReplyWriter, since start: Int, lentBytes: Int)
 }
 
-/// What the members of a `RelayBatch` work with on one side, and what they take along to the other. Small values travel in one buffer,
-/// so the usual command allocates nothing for crossing the cores.
+/// The buffers that the members of a `RelayBatch` use during a visit to one side, and the data that they carry to the other side. Small
+/// values share one buffer, so most commands allocate nothing to cross cores.
 struct RelayVisit: ~Copyable {
-    /// How a member goes on.
+    /// What a member needs after a visit.
     enum Step {
         case done, failed
-        /// On the other side, and perhaps here again.
+        /// It continues on the other side, and may come back to this one.
         case travel
-        /// On the other side only.
+        /// It continues on the other side, and needs the keys of this side no longer.
         case leave
-        /// It has done nothing, and starts when those ahead of it are done.
+        /// It has changed nothing, and starts again when the members ahead of it are done.
         case wait
 
         var isOver: Bool { self == .done || self == .failed }
@@ -32,7 +32,7 @@ struct RelayVisit: ~Copyable {
     var limiters: [any ReplyLimiter] = []
     /// What the members copy for their next visit. Each one's share begins at a multiple of eight.
     var leaving = ByteBuffer()
-    /// What does not fit into that.
+    /// The writes that are too large for `leaving`.
     var writes: [KeyWrite?] = []
     var rounds: [Rounds?] = []
     var movedBytes = (stored: 0, removed: 0)
@@ -100,7 +100,7 @@ struct RelayVisit: ~Copyable {
         return step
     }
 
-    /// In place of a visit of a member that has changed nothing yet.
+    /// Gives an error to a member that has changed nothing yet, instead of running it.
     mutating func refuse(_ member: inout RelayMember, with error: String) -> Step {
         let start = reply.buffer.count
         reply.error(error)
@@ -163,7 +163,8 @@ struct RelayVisit: ~Copyable {
 }
 
 extension Shard {
-    /// What follows the change of one of a call's keys: blocked clients get another try, and the journal gets the key's new value.
+    /// Follows the change of one of a call's keys: marks it for the clients that are blocked on it, and records its new value for the
+    /// journal.
     mutating func conclude(
         _ key: KeyUse, in database: DatabaseIndex, of call: borrowing Call, effects: inout EffectLog
     ) {

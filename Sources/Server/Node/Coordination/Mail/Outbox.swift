@@ -7,12 +7,12 @@ import Reactor
 import Scripting
 import Wire
 
-/// What a core has to say to the others at the end of its turn. Lives on one core.
+/// The messages that a core sends to other cores at the end of its turn. Lives on one core.
 ///
-/// Requests for one core gather in one open batch; everything else queues behind it, so that a receiver sees a
-/// sender's messages in the order in which they were meant. Mail to oneself goes the same way without an inbox.
+/// Requests for one core are collected in one open batch. Any other message closes that batch and queues behind it, so a receiver gets a
+/// sender's messages in their order. Messages to this core itself are queued in the same way, but need no inbox.
 ///
-/// Bound: what the connections of this core may have outstanding.
+/// Bound: the requests that the connections of this core may have outstanding.
 struct Outbox: ~Copyable {
     /// Where requests gather: the batch for a core, the `ownLane`, or a `lockingLane`.
     struct Lane: Equatable {
@@ -22,7 +22,7 @@ struct Outbox: ~Copyable {
         fileprivate init(index: Int) { self.index = index }
     }
 
-    /// A batch that is being filled. Its body lies here meanwhile, so that a request pays no class access.
+    /// A batch that is being filled. Its body is stored inline meanwhile, to avoid the run-time check of a class access for each request.
     struct OpenBatch: ~Copyable {
         var batch: HopBatch?
         var body = HopBatch.Body()
@@ -46,7 +46,7 @@ struct Outbox: ~Copyable {
     private var queued: [[Message]]
     /// Mail to oneself that has to take its place among other cores' fenced mail.
     private var ownOrdered: [Message] = []
-    /// An empty list with room, for `takeOwn`.
+    /// A reused empty list for `takeOwn`.
     var spare: [Message] = []
     /// Batches that came back, to be filled again.
     private var pool: [HopBatch] = []
@@ -230,7 +230,7 @@ struct Outbox: ~Copyable {
         address(recipient)
     }
 
-    /// The same for a message that only frees memory: a sleeping core is not woken for it.
+    /// Queues a message that only frees memory. A sleeping core is not woken for it.
     mutating func postQuietly(_ message: Message, to recipient: CoreID) {
         let wasQuiet = isQuiet[recipient.index] || !isRecipient[recipient.index]
         post(message, to: recipient)
@@ -313,7 +313,7 @@ struct Outbox: ~Copyable {
         recipients.removeAll { $0 == id }
     }
 
-    /// A batch has come back and is of no more use: keeps it for the next turn.
+    /// Keeps a batch whose replies have been delivered, for reuse.
     mutating func recycle(_ batch: HopBatch) {
         precondition(batch.timeHold == nil, "a batch that has waited has ended its hold on the time")
         (batch.waveTime, batch.timeOfHolders) = (nil, nil)

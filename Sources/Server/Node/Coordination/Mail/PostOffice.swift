@@ -34,7 +34,8 @@ struct PostOffice: ~Copyable {
         let waveMillis: Int64?
     }
 
-    /// An envelope that has left the inbox. Its facts lie here, because each access to a field of a class is checked at run time.
+    /// An envelope that has been taken out of the inbox. Its fields are copied here, because each access to a field of a class is checked at
+    /// run time.
     private struct Received {
         let envelope: Envelope
         let sender: CoreID
@@ -59,13 +60,13 @@ struct PostOffice: ~Copyable {
     private var hasWaitingAtGate = false
     private let inboxes: [Inbox]
     private let doorbells: [Doorbell]
-    /// Keeps those two alive.
+    /// Keeps the inboxes and doorbells alive.
     private let grid: MailGrid
     private var spareEnvelopes: [Envelope] = []
 
-    /// Of this turn, from its first envelope on.
+    /// This turn's fence, from its first envelope on.
     private var fence: Fence?
-    /// Of earlier turns: one that no recipient holds any more is reused.
+    /// The fences of earlier turns. One that no recipient holds any more is reused.
     private var earlierFences: [Fence] = []
     private var lastFenceTime: UInt64 = 0
     /// The cores that have had requests since the last fence, each once.
@@ -74,7 +75,7 @@ struct PostOffice: ~Copyable {
 
     /// By sender: what has been taken out of the inbox, oldest first.
     private var queues: [[Received]]
-    /// Those whose queue may hold something, each once, in the order in which they are served.
+    /// The senders whose queue may hold something, each once, in the order in which they are served.
     private var senders: [CoreID] = []
     private var isSender: [Bool]
     private var incoming: [Envelope] = []
@@ -83,7 +84,7 @@ struct PostOffice: ~Copyable {
     private var firstUnchecked: UInt64 = 0
     /// Fenced envelopes that are not in `due` yet.
     private var fenced: [Received] = []
-    /// The next one is the last.
+    /// The fenced envelopes that may be opened, with the next one at the end.
     private var due: [Due] = []
 
     init(id: CoreID, grid: MailGrid) {
@@ -238,7 +239,7 @@ struct PostOffice: ~Copyable {
     /// How many cores have mail here.
     var senderCount: Int { senders.count }
 
-    /// One of them.
+    /// One of the cores that have mail here.
     func sender(_ position: Int) -> CoreID { senders[position] }
 
     /// The first `count` senders have had their turn: those with mail left go behind the others.

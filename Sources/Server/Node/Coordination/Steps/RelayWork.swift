@@ -10,7 +10,7 @@ final class RelayWork {
     var batch = RelayBatch()
     /// How many sides hold their keys. Both change it.
     let readySides = Atomic<Int>(0)
-    /// By member.
+    /// The client and the reply ticket of each member.
     var askers: [(client: ClientID, ticket: UInt32)] = []
     /// One for each series of members with the same account.
     fileprivate var charges: [ReplyCharge] = []
@@ -29,7 +29,7 @@ final class RelayWork {
 
 /// The batch that a core is collecting, and those that it keeps for reuse. Lives on that core.
 struct OpenRelay: ~Copyable {
-    /// So many are kept; and small ones, up to the second number.
+    /// The size of the pool: it takes large batches up to the first number, and small ones up to the second.
     private static var pooledMax: (any: Int, small: Int) { (4, 256) }
 
     private(set) var isEmpty = true

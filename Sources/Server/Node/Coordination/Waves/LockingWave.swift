@@ -17,7 +17,7 @@ struct LockingWave {
     /// Its requests need a core that is stalled. Those that do not travel in another wave, so that they need not wait.
     private(set) var needsStalledCore = false
     private var (commandCount, byteCount) = (0, 0)
-    /// Its only request, if its watches or its slot can abort that.
+    /// A transaction that WATCH or a slot migration can abort. It is then the only request of the wave.
     var transaction: Transaction?
     /// No shard runs its batch before all have their keys, so that each of them can still refuse it.
     var awaitsAllLocks = false
@@ -27,7 +27,7 @@ struct LockingWave {
     var isEmpty: Bool { clients.isEmpty }
     var isFull: Bool { commandCount >= Self.commandsMax || byteCount >= Self.bytesMax }
 
-    /// A request of a connection, as far as the wave has to know it.
+    /// What the wave has to know of a request that joins it.
     struct Member {
         var commandCount = 1
         var byteCount: Int

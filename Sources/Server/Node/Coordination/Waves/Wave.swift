@@ -25,7 +25,7 @@ struct Wave: ~Copyable {
         let firstShare: Int
         var commands: Range<Int>
         var sharesAwaited = 0
-        /// The share that has not run, and has the reply.
+        /// The share that was refused, if any. Its error is the reply to the request.
         var refusedShare: Int?
     }
 
@@ -42,7 +42,7 @@ struct Wave: ~Copyable {
 
     private struct Share {
         let request: Int
-        /// What is left of its answers in `bytes`, and the next one's place in `lengths`.
+        /// The range of its unread answers in `bytes`, and the index of the next answer's length in `lengths`.
         var start = 0
         var end = 0
         var answer = 0
@@ -55,11 +55,11 @@ struct Wave: ~Copyable {
     /// The divided commands as they came, for the logs.
     var copies = HopBatch.Body()
     private var shares = UniqueArray<Share>()
-    /// Shares, counted from the first of their request.
+    /// For each answer of each command, in order: the share that has it, counted from the request's first share.
     private var pieces: [UInt16] = []
     private var bytes = ByteBuffer()
     private var lengths: [Int] = []
-    /// By their offsets in `bytes`.
+    /// The lent values, by their offsets in `bytes`.
     private var loans: [Int: LentValue] = [:]
     /// Lent values of replies that an error has replaced.
     private var unused: [LentValue] = []
@@ -203,7 +203,7 @@ struct Wave: ~Copyable {
             let number = pieces[piece]
             var share = shares[firstShare &+ Int(number)]
             let start = share.start
-            // Neighbours from one share are copied together, up to a lent value.
+            // Consecutive answers from one share are copied together, unless there are lent values.
             repeat {
                 (share.start, share.answer, piece) = (
                     share.start &+ lengths[share.answer], share.answer &+ 1, piece &+ 1
