@@ -242,3 +242,34 @@ def test_an_upgrade_loses_no_write_and_the_proxy_shows_no_error(cluster, folder,
     for node, keys in data.items():
         assert read_all(node, keys) == [key.encode() for key in keys]
     assert "members differ" not in admin("check", cluster.endpoints[0])
+
+
+@pytest.mark.long
+def test_the_last_release_is_upgraded_and_rolled_back_under_writes(cluster, folder):
+    old = released.program(released.LATEST)
+    cluster.start(6, {"cluster-node-timeout": 15_000, "shutdown-timeout": 10, "appendonly": "yes"}, binary=old)
+    cluster.form(primaries=3)
+    before = roles(cluster)
+    with Proxy("--cluster", cluster.endpoints[0]) as proxy, counting_through(proxy):
+        for binary in (settings.CORONET, old):
+            with service_manager(cluster, folder, lambda node, binary=binary: setattr(node, "binary", binary)) as (command, restarted):
+                admin("restart", cluster.endpoints[0], "--yes", "--command", command)
+            assert len(restarted) == 6 and roles(cluster) == before
+
+
+@pytest.mark.long
+def test_old_and_new_nodes_replace_each_other_after_a_crash(cluster):
+    old = released.program(released.LATEST)
+    primary, _, _, replica = (cluster.add(binary=binary, cores=2) for binary in (old, old, None, None))
+    cluster.form(primaries=3)
+    with ClusterLedger([primary, replica], confirm=True) as ledger:
+        for _ in range(2):
+            ledger.wait_for_confirmations()
+            with cluster.detecting_failures():
+                primary.kill()
+                ledger.wait_for_writes(replica)
+                primary.start()
+            cluster.settle()
+            primary, replica = replica, primary
+        ledger.wait_for_confirmations()
+    ledger.check(primary, ledger.confirmed)

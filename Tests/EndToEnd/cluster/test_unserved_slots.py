@@ -125,7 +125,7 @@ def test_a_primary_that_dies_again_and_again_while_it_loads_is_not_waited_for(cl
             primary.kill()
             eventually(lambda: not any(see_it_load()), "the end of the load is not noticed")
         primary.start(wait=False)
-        eventually(lambda: primary.info("persistence")["loading"] == "1", "the primary does not load")
+        eventually(lambda: primary.log.read_text().count("listening on") == 5, "the primary does not start")
         for node in (replica, *voters):
             node.run("CONFIG", "SET", "cluster-saved-writes-timeout", 1)
         eventually(lambda: replica.myself().primary is None, "the replica does not take over")
@@ -160,7 +160,7 @@ def test_the_most_complete_replica_takes_over_when_the_wait_ends(cluster, kind):
             wait_for_condition(node, "failover_withheld")
         if binary:
             for replica in (worse, better):
-                eventually(lambda node=replica: node.log_end(500).count("Starting a failover election") > 1, "no second attempt")
+                eventually(lambda node=replica: node.log.read_text().count("Starting a failover election") > 1, "no second attempt")
         assert worse.myself().primary and better.myself().primary
         for node in voters + ([] if binary else [worse, better]):
             node.run("CONFIG", "SET", "cluster-saved-writes-timeout", 1)

@@ -10,22 +10,24 @@ import pytest
 
 from . import settings
 
-COMMIT = "58f2615"
+FIRST_WITH_CLUSTER = "58f2615"
+LATEST = "f9652c4"
 
 
-def program() -> str:
-    """CORONET_RELEASED, or else a debug build from this repository's history, which takes some minutes once."""
-    if given := os.environ.get("CORONET_RELEASED"):
+def program(commit: str = FIRST_WITH_CLUSTER) -> str:
+    """The program that the environment names, or else a debug build from this repository's history, which takes some minutes once."""
+    variable = "CORONET_LATEST_RELEASE" if commit == LATEST else "CORONET_RELEASED"
+    if given := os.environ.get(variable):
         return given
-    built = settings.PEERS / f"coronet-{COMMIT}"
+    built = settings.PEERS / f"coronet-{commit}"
     settings.PEERS.mkdir(parents=True, exist_ok=True)
     with open(f"{built}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if built.exists():
             return str(built)
-        archive = subprocess.run(["git", "-C", settings.ROOT, "archive", COMMIT], capture_output=True)
+        archive = subprocess.run(["git", "-C", settings.ROOT, "archive", commit], capture_output=True)
         if archive.returncode != 0:
-            pytest.skip(f"this checkout lacks commit {COMMIT}: set CORONET_RELEASED to its program")
+            pytest.skip(f"this checkout lacks commit {commit}: set {variable} to its program")
         with tempfile.TemporaryDirectory() as folder:
             subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
             subprocess.run(["swift", "build", "--product", "coronet"], cwd=folder, check=True)
