@@ -232,13 +232,14 @@ struct ClusterImportCommand: ParsableCommand {
                 } catch let abort as ImportInterrupts.Abort {
                     guardProcess?.send(SIGKILL)
                     Terminal.sayOnInterrupt(
-                        "Interrupted. \(abort.wasFinishing ? "The target may lack writes of the source." : advice)"
+                        "Interrupted. \(abort.wasFinishing ? "The target may lack writes of the source." : advice)",
+                        signals: interrupts.signals
                     )
                     raise(abort.signal)
                     throw ExitCode.failure
                 }
                 advice = ""
-                Terminal.sayOnInterrupt("Interrupted. The import is complete.")
+                Terminal.sayOnInterrupt("Interrupted. The import is complete.", signals: interrupts.signals)
             }
             if let verify, try !Verifier(options, verify, report: report).run() { throw ExitCode.failure }
         } catch let exit as ExitCode {

@@ -12,13 +12,15 @@ struct ImportInterrupts {
     private static let count = Atomic(0)
     private static let last = Atomic<Int32>(0)
 
+    /// The signals that this handles.
+    let signals: [Int32]
     private let follows: Bool
 
     init(follows: Bool) {
         self.follows = follows
-        for number in [SIGINT, SIGTERM, SIGHUP] {
-            // `nohup` has SIGHUP ignored.
-            if number == SIGHUP, signal(number, SIG_IGN) != nil { continue }
+        // `nohup` has SIGHUP ignored.
+        signals = [SIGINT, SIGTERM] + (signal(SIGHUP, SIG_IGN) == nil ? [SIGHUP] : [])
+        for number in signals {
             signal(number) { number in
                 Self.last.store(number, ordering: .relaxed)
                 // The third does not wait for a server that is slow to answer.

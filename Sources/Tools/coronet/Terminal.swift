@@ -45,10 +45,10 @@ enum Terminal {
     nonisolated(unsafe) private static var lastWords: UnsafeMutablePointer<CChar>?
 
     /// Has SIGINT and SIGTERM write this to standard error before they end the process.
-    static func sayOnInterrupt(_ text: String) {
+    static func sayOnInterrupt(_ text: String, signals: [Int32] = [SIGINT, SIGTERM]) {
         // Unsafe: the pointer is replaced by one store, and the handler makes only calls that a handler may.
         unsafe lastWords = strdup("\n\(text)\n")
-        for number in [SIGINT, SIGTERM] {
+        for number in signals {
             signal(number) { number in
                 if let words = unsafe Terminal.lastWords { _ = unsafe Glibc.write(2, words, strlen(words)) }
                 signal(number, SIG_DFL)
