@@ -65,8 +65,8 @@ import Reactor
             failed += 1
             for one in findings { counts[one.rule, default: 0] += 1 }
             print("Run \(runs): \(scenario)\n\(findings.map(\.description).joined(separator: "\n"))\n")
-            guard !options.goesOn, options.shrinkSeconds > 0 else { continue }
             fflush(nil)
+            guard !options.goesOn, options.shrinkSeconds > 0 else { continue }
             let end = seconds + options.shrinkSeconds
             let small = scenario.shrunk(from: finding) { seconds > end }
             print("A smaller run with such a finding:\n\(small.finding)\n\n\(small.scenario.asTest)\n")

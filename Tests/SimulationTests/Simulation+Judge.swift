@@ -13,7 +13,9 @@ extension Simulation {
         for request in clients.flatMap(\.requests) where request.ranAt == .max { try judge(notRun: request) }
         let reference = Reference(history.space, databaseCount: scenario[.twoDatabases] ? 2 : 1)
         for request in try SerialOrder(history, clients: clients, isStrict: scenario[.strictOrder]).sorted() {
-            try reference.replay(request)
+            do { try reference.replay(request) } catch {
+                throw Finding(error.rule, error.detail + history.context(of: request))
+            }
         }
         try judgeCopies(of: reference)
     }

@@ -10,6 +10,7 @@ final class History {
     struct Access {
         let request: Request
         let writes: Bool
+        var isFromCopy = false
     }
 
     let space: KeySpace
@@ -29,7 +30,7 @@ final class History {
 
     private var operations: [Spelling: Operation] = [:]
     private var owners: [ObjectIdentifier: Request] = [:]
-    /// By key: the latest deadline at which it has expired, and when.
+    /// By key: the latest deadline at which it has expired, and from when on the clock may have been read for that.
     private var expired: [Int: (deadline: UnixMillis, at: Instant)] = [:]
     private var events = 0
     /// The request of the latest command. That command runs until its cost has been paid.
@@ -140,7 +141,9 @@ final class History {
                 accesses[key].removeLast()
                 insert(last.request, before: request, on: key)
             }
-            accesses[key].append(Access(request: request, writes: operation.writes(key)))
+            var access = Access(request: request, writes: operation.writes(key))
+            if case .command = request.form { access.isFromCopy = command.way == .withoutOwner }
+            accesses[key].append(access)
         }
     }
 
@@ -161,7 +164,7 @@ final class History {
                         .early,
                         "\(name.summary) with the deadline \(deadline.rawValue) at \(scheduler.wallMillis)"))
             }
-            expired[key] = (deadline, scheduler.monotonic)
+            expired[key] = (deadline, finder?.sent.instant ?? scheduler.monotonic)
         }
         // The command that has found it expired comes after it.
         insert(removal, before: finder, on: key)
@@ -169,8 +172,24 @@ final class History {
 
     /// Adds a removal to a key's history: at the end, or before the request that is there.
     private func insert(_ removal: Request, before request: Request?, on key: Int) {
+        if let request, !request.mayBlock,
+            request.operations.contains(where: { $0.time != nil && $0.writes(key) })
+        {
+            request.expiries.append(removal)
+        }
         let place = accesses[key].lastIndex { $0.request !== request }.map { $0 + 1 } ?? 0
         accesses[key].insert(Access(request: removal, writes: true), at: place)
+    }
+
+    /// For a finding: what has happened to a request's keys shortly before and after it.
+    func context(of request: Request) -> String {
+        Set(request.operations.flatMap(\.keys)).sorted().map { key in
+            let place = accesses[key].firstIndex { $0.request === request } ?? accesses[key].count
+            let (before, after) = (accesses[key][..<place], accesses[key][place...])
+            let writes = before.filter { $0.writes && $0.request.database == request.database }
+            let lines = (writes.suffix(4) + after.prefix(3)).map { "\n    \($0.request)" }
+            return "\n  On \(space.keys[key].name.summary):" + lines.joined()
+        }.joined()
     }
 
     // MARK: Time

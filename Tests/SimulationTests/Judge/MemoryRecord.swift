@@ -15,6 +15,8 @@ final class MemoryRecord {
     private var (bytes, groupBytes) = (0, 0)
     private var (peak, groupPeak) = (0, 0)
     private var growthMax = 0
+    /// The requests that have most recently made a shard grow, now and at each peak.
+    private var (growers, peakGrowers, groupPeakGrowers) = ([Request](), [Request](), [Request]())
 
     /// - Parameter request: the one that runs next on this shard.
     func sample(_ shard: borrowing Shard, of core: Int, before request: Request?) {
@@ -26,21 +28,27 @@ final class MemoryRecord {
         if let last = old.request, new.bytes > old.bytes {
             last.growth += new.bytes - old.bytes
             growthMax = max(growthMax, last.growth)
+            growers = growers.filter { $0 !== last }.suffix(7) + [last]
         }
         samples[core] = new
         (bytes, groupBytes) = (bytes + new.bytes - old.bytes, groupBytes + new.groupBytes - old.groupBytes)
-        (peak, groupPeak) = (max(peak, bytes), max(groupPeak, groupBytes))
+        if bytes > peak { (peak, peakGrowers) = (bytes, growers) }
+        if groupBytes > groupPeak { (groupPeak, groupPeakGrowers) = (groupBytes, growers) }
     }
 
     /// Each core may add one request's growth to a limit, and to the 64th of it that a write does not wait for.
     /// - Parameter waitingBytes: the most that unanswered requests have carried. What has been admitted is stored.
     func judge(cores: Int, waitingBytes: Int) throws(Finding) {
-        for (name, most, peak) in [("the node", limit, peak), ("the key group", groupLimit, groupPeak)]
-        where most > 0 {
+        let limits = [
+            ("the node", limit, peak, peakGrowers),
+            ("the key group", groupLimit, groupPeak, groupPeakGrowers),
+        ]
+        for (name, most, peak, growers) in limits where most > 0 {
             guard peak > most + most / 64 + cores * growthMax + waitingBytes else { continue }
             throw Finding(
                 .limit,
                 "\(name) has held \(peak) bytes under a limit of \(most), though no request added more than \(growthMax)"
+                    + growers.map { "\n  \($0.growth) bytes by \($0)" }.joined()
             )
         }
     }

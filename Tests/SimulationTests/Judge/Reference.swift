@@ -97,6 +97,8 @@ final class Reference {
     private var shard = Machine.makeShard()
     /// When the latest-sent request that has changed a key was sent.
     private var changedBySentAt: [Place: Int] = [:]
+    /// The removals that have found their key in their own place in the history.
+    private var doneRemovals: Set<ObjectIdentifier> = []
     /// The reads of tracking clients that no change has followed yet.
     private var trackedReads: [Place: [Request]] = [:]
 
@@ -118,15 +120,8 @@ final class Reference {
     }
 
     func replay(_ request: Request) throws(Finding) {
-        if case .removal(let key, let database, let deadline) = request.form {
-            let place = Place(key: key, database: database)
-            let name = space.keys[key].name
-            guard
-                deadline == nil
-                    || shard.run([Array("PEXPIRETIME".utf8), name], in: database)
-                        == .integer(deadline?.rawValue ?? 0)
-            else { return }
-            shard.run([Array("DEL".utf8), name], in: database)
+        if let place = remove(by: request) {
+            doneRemovals.insert(ObjectIdentifier(request))
             return try noteChanges(by: request, among: [place])
         }
         guard let client = request.client else { return }
@@ -139,6 +134,9 @@ final class Reference {
         for (operation, reply) in zip(request.operations, try request.repliesByOperation()) {
             try replay(operation, of: request, client, reply: reply)
         }
+        for expiry in request.expiries where !doneRemovals.contains(ObjectIdentifier(expiry)) {
+            remove(by: expiry)
+        }
         if case .command = request.form, request.operations[0].template.command == .get, client.version == .v3
         {
             trackedReads[Place(key: request.operations[0].keys[0], database: client.database), default: []]
@@ -149,6 +147,20 @@ final class Reference {
         try noteChanges(
             by: request,
             among: places.filter { place in isForAll || written.contains { $0.keys.contains(place.key) } })
+    }
+
+    /// Nil if the request is no removal, or the key has another deadline.
+    @discardableResult
+    private func remove(by request: Request) -> Place? {
+        guard case .removal(let key, let database, let deadline) = request.form else { return nil }
+        let name = space.keys[key].name
+        if let deadline,
+            shard.run([Array("PEXPIRETIME".utf8), name], in: database) != .integer(deadline.rawValue)
+        {
+            return nil
+        }
+        shard.run([Array("DEL".utf8), name], in: database)
+        return Place(key: key, database: database)
     }
 
     /// - Parameter reply: nil if the client has left.

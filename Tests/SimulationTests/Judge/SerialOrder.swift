@@ -1,3 +1,5 @@
+import Commands
+
 /// Puts the requests of a run into one order that agrees with each key's history, with real time, and with the table under "Ordering" in
 /// docs/limits.md.
 struct SerialOrder {
@@ -37,15 +39,22 @@ struct SerialOrder {
     }
 
     private mutating func followConflicts(_ accesses: [History.Access], reason: String) {
-        var (write, reads) = (Request?.none, [Request]())
+        var (write, reads) = (Request?.none, [History.Access]())
         for access in accesses {
             require(write, before: access.request, reason)
             guard access.writes else {
-                reads.append(access.request)
+                reads.append(access)
                 continue
             }
-            for read in reads { require(read, before: access.request, reason) }
-            (write, reads) = (access.request, [])
+            // An invalidation counts as a write to every key, but leaves the copies of keys without its tags. The replay judges such a read.
+            let keepsCopies =
+                access.request.operations.allSatisfy {
+                    [.tagInvalidate, .tagInvalidatePrefix].contains($0.template.command)
+                } && !access.request.operations.isEmpty
+            for read in reads where !(keepsCopies && read.isFromCopy) {
+                require(read.request, before: access.request, reason)
+            }
+            (write, reads) = (access.request, keepsCopies ? reads.filter(\.isFromCopy) : [])
         }
     }
 

@@ -55,6 +55,8 @@ final class Request: CustomStringConvertible {
     var sent = (instant: Instant.past, wallMillis: Int64(0))
     /// By how many bytes it has made the shards grow.
     var growth = 0
+    /// The expiries, while it ran, of keys that it has written. It may have given them their deadlines itself.
+    var expiries: [Request] = []
     /// What it has changed in the serial history.
     var versions: [(place: Place, version: Int)] = []
 
@@ -66,6 +68,10 @@ final class Request: CustomStringConvertible {
     convenience init(_ words: [String]) { self.init(.other, wire: [words.map { Array($0.utf8) }]) }
 
     var writes: Bool { operations.contains { $0.template.writes } }
+
+    var database: Int? {
+        if case .removal(_, let database, _) = form { database } else { client?.database }
+    }
 
     /// It may wait for data, and then runs more than once.
     var mayBlock: Bool { if case .command = form { operations[0].template.blocks } else { false } }
@@ -79,8 +85,8 @@ final class Request: CustomStringConvertible {
 
     var description: String {
         if case .removal(let key, let database, let deadline) = form {
-            return
-                "the \(deadline == nil ? "eviction" : "expiry") of key number \(key) in database \(database)"
+            let cause = deadline.map { "expiry at \($0.rawValue)" } ?? "eviction"
+            return "the \(cause) of key number \(key) in database \(database) (ran #\(ranAt))"
         }
         let all = operations.isEmpty ? wire : operations.map(\.words)
         let commands = all.map { $0.map(\.summary).joined(separator: " ") }.joined(separator: "; ")

@@ -91,13 +91,22 @@ extension EffectLog {
         for index in 0..<call.arguments.count { word(call.arguments[index]) }
     }
 
+    /// A key that was written with a deadline in the past is recorded as removed. So the shard must not keep it either: it would come
+    /// back here alone if the clock were set back.
+    private mutating func findOrNoteRemoval(
+        _ key: RawSpan, _ hash: KeyHash, in database: DatabaseIndex, at now: UnixMillis,
+        on shard: inout Shard
+    ) -> EntryID? {
+        if let id = shard.find(key, hash, in: database, at: now, .alter) { return id }
+        remove(key, in: database, at: now)
+        return nil
+    }
+
     private mutating func noteValue(
         _ key: RawSpan, _ hash: KeyHash, in database: DatabaseIndex, at now: UnixMillis,
         on shard: inout Shard
     ) {
-        guard let id = shard.find(key, hash, in: database, at: now, .peek) else {
-            return remove(key, in: database, at: now)
-        }
+        guard let id = findOrNoteRemoval(key, hash, in: database, at: now, on: &shard) else { return }
         let expiry = shard.expiry(of: id)
         guard shard.kind(of: id) == .string else {
             begin(6, in: database, at: now)
@@ -136,9 +145,8 @@ extension EffectLog {
     }
 
     private mutating func noteValueOnly(_ call: borrowing Call, on shard: inout Shard) {
-        guard let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) else {
-            return remove(call.key, in: call.database, at: call.now)
-        }
+        guard let id = findOrNoteRemoval(call.key, call.hash, in: call.database, at: call.now, on: &shard)
+        else { return }
         guard shard.tag(of: id).isEmpty, !shard.hasTags(id) else {
             return noteValue(call.key, call.hash, in: call.database, at: call.now, on: &shard)
         }
@@ -161,9 +169,8 @@ extension EffectLog {
     }
 
     private mutating func noteExpiry(_ call: borrowing Call, on shard: inout Shard) {
-        guard let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek) else {
-            return remove(call.key, in: call.database, at: call.now)
-        }
+        guard let id = findOrNoteRemoval(call.key, call.hash, in: call.database, at: call.now, on: &shard)
+        else { return }
         guard let expiry = shard.expiry(of: id) else {
             begin(2, in: call.database, at: call.now)
             word("PERSIST")

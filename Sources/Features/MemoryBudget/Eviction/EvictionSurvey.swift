@@ -50,8 +50,8 @@ struct EvictionSurvey: Sendable {
         parts[core].keys = sample.isEmpty ? 0 : keys
         parts[core].sample.removeAll(keepingCapacity: true)
         parts[core].sample += sample
-        // `latest` goes back only if the wall clock has been set back by more than a second.
-        latest = now.rawValue < latest.rawValue - 1000 ? now : max(latest, now)
+        // A core may lag a little. If the clock has been set back, the survey must rank keys as the cores now do, or none reaches the bar.
+        latest = now.rawValue < latest.rawValue - 20 ? now : max(latest, now)
     }
 
     /// How many of the node's keys are newcomers, and how many there are.

@@ -87,6 +87,8 @@ package struct Evictor {
     mutating func publish(_ shard: borrowing Shard) {
         guard coreCount > 1 else { return }
         var actual = MemoryUse(used: shard.usedBytes(of: scope) + bytesBesideKeys)
+        // Other cores may now fill the room that this one has freed, so that room pays for none of its later writes.
+        work.unpaid = max(work.unpaid, work.usedBytesBefore - shard.usedBytes(of: scope))
         var step = NodeMemory.stepWithoutLimit
         if scope == .all, settings.residentLimit > 0 { actual.committed = shard.committedBytes }
         if scale > 0 || publishesKeys { actual.evictable = shard.evictableCount(of: scope) }

@@ -3,6 +3,7 @@ import Commands
 import Hooks
 import Keyspace
 import Links
+import Reactor
 import Wire
 
 // Blocking commands on the core of their keys: who waits for which key, and serving them after a write.
@@ -89,6 +90,7 @@ extension CoreState {
                 retry(
                     waiter, for: hash,
                     withAllKeys: needsAllKeys(waiter, wokenBy: next.keyIndex, after: holder))
+                followTime(to: Cycles.now())
             }
         }
         return true

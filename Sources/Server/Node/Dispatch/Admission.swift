@@ -16,8 +16,10 @@ extension CoreState {
         if let refusal = demand.refusal { return .refused(refusal) }
         if snapshots.isWalking, demand.flags.union(demand.pausesAs ?? []).contains(.write) { weighHeld() }
         if let flags = demand.pausesAs, pause.holds(flags) { return .paused }
-        // Nothing is evicted during CLIENT PAUSE.
-        guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
+        // During CLIENT PAUSE, keys are evicted only for the writes that were under way when it began.
+        guard let bytes = demand.bytesOverLimit, !pause.isTimed || demand.patience == .none else {
+            return .admitted
+        }
         for group in demand.groups {
             let room = makeRoom(
                 for: bytes, in: .group(group), isCopy: demand.isCopy, patience: demand.patience)

@@ -64,8 +64,13 @@ extension CoreState {
         }
     }
 
+    /// Has a request wait for its keys, or for room if nobody holds them.
     mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?) {
         single.mark = ordering.holds.mark
+        // A request that has got its keys cannot wait any more, so a write that may need to has a hold ahead of it.
+        if let keys, !ordering.locks.areLocked(keys) || mayNeedOthersToEvict(single.body) {
+            queueForRoom(single.body, keys)
+        }
         // In strict order the request waits for the whole shard, so that a later request for another key cannot overtake it.
         ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
         statistics.counters.requestsDelayedByCalls += 1
@@ -170,8 +175,43 @@ extension CoreState {
     private func demand(bytes: Int, keys: Int, mayWait: Bool) -> Demand {
         var demand = Demand(
             flags: .unrefused, bytesOverLimit: WriteCost.bytesBrought(byteCount: bytes, keys: keys))
-        if !mayWait { demand.patience = .none }
+        // No other core evicts during a pause.
+        if !mayWait || pause.isTimed { demand.patience = .none }
         return demand
+    }
+
+    private func groupsWritten(by requests: Range<Int>, in body: borrowing HopBatch.Body) -> [Int] {
+        var groups: [Int] = []
+        for index in requests {
+            let request = body.requests[index]
+            guard commands.profile(of: request.command).flags.contains(.denyOOM) else { continue }
+            for group in groupsWritten(by: request.command, body.arguments(of: request))
+            where !groups.contains(group) {
+                groups.append(group)
+            }
+        }
+        return groups
+    }
+
+    private func mayNeedOthersToEvict(_ body: borrowing HopBatch.Body) -> Bool {
+        body.requests[0].needsMemory && coreCount > 1 && tuning.eviction.policy != .noEviction
+            && body.requests.contains(where: \.command.mayOutgrowRequest)
+    }
+
+    /// Queues a hold for the keys of a write that is about to be set aside. The hold lets go of them when there is room.
+    private mutating func queueForRoom(_ body: borrowing HopBatch.Body, _ keys: [Locks.Key]) {
+        let hold = Hold(ShardSet(id))
+        hold.roomIn = (groupsWritten(by: body.requests.indices, in: body), shard.keyGroupGeneration)
+        let holds = queueOnOwnShard(hold, of: .none, only: keys)
+        ordering.locks.setUnused(true, hold.step?.parts[0].place)
+        if holds { awaitRoom(under: hold) }
+    }
+
+    /// Such a hold has got its keys.
+    mutating func awaitRoom(under hold: Hold) {
+        beginHolding(hold, at: clock.time)
+        hold.heldSince = instant
+        ordering.roomWaits.append(hold)
     }
 
     /// A limit is passed when a write of a batch is about to run. False if the write is refused, or set aside until other cores have
@@ -188,13 +228,7 @@ extension CoreState {
         var demand = demand(
             bytes: group.reduce(0) { $0 + Int(body.requests[$1].length) }, keys: group.count, mayWait: mayWait
         )
-        for member in body.requests[group] where commands.profile(of: member.command).flags.contains(.denyOOM)
-        {
-            let known = demand.groups
-            demand.groups += groupsWritten(by: member.command, body.arguments(of: member)).filter {
-                !known.contains($0)
-            }
-        }
+        demand.groups = groupsWritten(by: group, in: body)
         if request.attachment == nil {
             demand.soleGroup = soleGroupWritten(by: request.command, body.arguments(of: request))
         }
@@ -202,11 +236,6 @@ extension CoreState {
         switch admit(demand) {
         case .admitted, .refused, .paused: return true
         case .later where mayWait:
-            let hold = Hold(ShardSet(id))
-            hold.groups = (demand.groups, shard.keyGroupGeneration)
-            lockOwnShard(for: hold, of: .none, at: clock.time, only: keys)
-            ordering.locks.setUnused(true, hold.step?.parts[0].place)
-            ordering.roomWaits.append(hold)
             setAside(at: index, &body, of: origin, keys)
             return false
         // The write cannot wait. It may run if it stores no more than its request, whose bytes are in memory already.
@@ -287,7 +316,7 @@ extension CoreState {
             if instant >= since.advanced(byMillis: Self.holderPatienceMillis) { admission = admit(demand) }
         }
         switch admission {
-        case .later: return !mayWait
+        case .later: return !mayWait || pause.isTimed
         case .lacksMemory: script.lacksMemory = true
         // Its first write to a full group is refused, if it gets there.
         case .admitted, .refused, .paused, .groupIsFull: break
@@ -315,6 +344,7 @@ extension CoreState {
     mutating func serveRoomWaits() {
         for (message, step) in exchange(&ordering.stepsAwaitingRoom, with: []) { receive(message, of: step) }
         let mayWait = !keepsOthersFromEvicting()
+        let othersHaveShards = mayWait || !keepsOthersFromEvicting(wholeShards: true)
         while let hold = ordering.roomWaits.first {
             if hold.script != nil {
                 // It has the whole shard, so no other waits.
@@ -322,10 +352,12 @@ extension CoreState {
                 return
             }
             var demand = Demand(flags: .unrefused, bytesOverLimit: 0)
-            if memory.groups.areEnforced, hold.groups.generation == shard.keyGroupGeneration {
-                demand.groups = hold.groups.numbers
+            if memory.groups.areEnforced, let room = hold.roomIn, room.generation == shard.keyGroupGeneration
+            {
+                demand.groups = room.groups
             }
-            if mayWait, case .later = admit(demand) { return }
+            let isPatient = instant < hold.heldSince.advanced(byMillis: Self.holderPatienceMillis)
+            if mayWait || isPatient && othersHaveShards, case .later = admit(demand) { return }
             ordering.roomWaits.removeFirst()
             letGo(of: hold, isOnlyHere: true)
         }

@@ -91,12 +91,25 @@ extension CoreState {
     mutating func lockOwnShard(
         for hold: Hold, of client: SocketID, at time: RequestTime, only keys: [Locks.Key]? = nil
     ) {
+        let holds = queueOnOwnShard(hold, of: client, only: keys)
+        precondition(holds, "a script without a lock runs only while nobody holds what it needs")
+        beginHolding(hold, at: time)
+    }
+
+    /// Gives a hold its place in this shard's lock table. Returns whether it has its keys at once. `beginHolding` follows when it has.
+    mutating func queueOnOwnShard(_ hold: Hold, of client: SocketID, only keys: [Locks.Key]?) -> Bool {
         let part = Part(core: id, keyIndices: keys == nil ? nil : [])
         let step = Step(
             .hold(hold), parts: [part], isWrite: true, origin: id, at: now, answering: (client, 0, .v2))
         let (place, holds) = ordering.locks.announce(step, keys: keys)
-        precondition(holds, "a script without a lock runs only while nobody holds what it needs")
-        (part.place, part.state, hold.step, hold.time) = (place, .holding, step, time)
+        (part.place, hold.step) = (place, step)
+        return holds
+    }
+
+    mutating func beginHolding(_ hold: Hold, at time: RequestTime) {
+        guard let step = hold.step else { preconditionFailure("a hold is queued before it begins") }
+        let part = step.parts[0]
+        (part.state, hold.time) = (.holding, time)
         _ = step.handle(.answered(.done), on: id)
         part.looked = time.now
         part.timeHold = ordering.holds.begin(at: time.now, isFenced: false)
@@ -307,8 +320,8 @@ extension CoreState {
         let asker = Asker.connection(caller, ticket: 0)
         noteTraffic(command, arguments, cycles, reply.byteCount, of: asker, on: run.request.origin)
         scripting.code.showMemory(after: run.request.script)
-        guard cycles >= tuning.noteworthyCycles else { return }
         followTime(to: statistics.cyclesMark)
+        guard cycles >= tuning.noteworthyCycles else { return }
         noteLatency(cycles, command)
         guard belongsInSlowLog(cycles, command) else { return }
         guard run.request.origin != id else { return logSlow(cycles, command, arguments, of: caller) }

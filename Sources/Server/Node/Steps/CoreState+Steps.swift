@@ -173,6 +173,10 @@ extension CoreState {
             switch grant {
             case .call(let next) where next.part(of: id).state == .refused: ended.append(next)
             case .call(let next):
+                if let hold = next.work.hold, hold.roomIn != nil {
+                    awaitRoom(under: hold)
+                    continue
+                }
                 arrive(next)
                 if next.dependence == .alone || next.part(of: id).isLast { ended.append(next) }
             case .request(let batch): serveWaiting(batch)

@@ -58,7 +58,8 @@ struct RelayVisit: ~Copyable {
         on shard: inout Shard, effects: inout EffectLog
     ) -> Step {
         #if DEBUG
-            shard.showWitness(call, way: .visit)
+            // An SMOVE has its place on the source from its first visit on, since later ones that travel with it need not come back.
+            if member.kind != .setMove || member.stage != .returned { shard.showWitness(call, way: .visit) }
         #endif
         reply.version = member.version
         let (start, place, first) = (reply.buffer.count, reply.place(), leaving.count)
