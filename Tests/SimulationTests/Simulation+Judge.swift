@@ -1,3 +1,4 @@
+import Reactor
 import Wire
 
 @testable import Node
@@ -24,6 +25,7 @@ extension Simulation {
         if scenario[.aofStarts], !isAOFOn { try ask(admin, startAOF()) }
         // Nothing is evicted or expires from here on, so that the copies can catch up.
         history.memory.isOver = true
+        for client in clients { client.readsAt = .past }
         try require("CONFIG", "SET", "maxmemory", "0", "key-group", "")
         for cpu in primary.cpus { cpu.core.state.tuning.expiresActively = false }
         var leftOvers: [String] = []

@@ -204,7 +204,13 @@ final class History {
         func fail(_ rule: Finding.Rule, _ detail: String) {
             report(Finding(rule, "\(request) runs at \(now)+\(command.lateMillis) \(detail)"))
         }
-        if start > clock.upperBound { fail(.early, "while the clock says \(scheduler.wallMillis)") }
+        if start > clock.upperBound {
+            let steps = scheduler.clockSteps.map { ", and was set from \($0.from) to \($0.to)" }.joined()
+            fail(
+                .early,
+                "while the clock says \(scheduler.wallMillis). It said \(request.sent.wallMillis) at the sending\(steps)"
+            )
+        }
         if now < clock.lowerBound - 1 { fail(.stale, "but was sent at \(request.sent.wallMillis)") }
         for other in request.operations where !request.mayBlock {
             guard let time = other.time, !(other.template.isForWholeShards && other.template.writes) else {

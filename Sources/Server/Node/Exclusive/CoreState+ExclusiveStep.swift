@@ -21,10 +21,10 @@ extension CoreState {
     }
 
     /// Brings the step to the present. If anything may wait behind it, the step keeps its time, and runs only what had come before it
-    /// began: a later request may depend on what waits.
+    /// began: a later request may depend on what waits. The same holds if the clock has been set back, since a step's time never goes back.
     private func hasTime(for index: ConnectionIndex, in holder: Hold) -> Bool {
         guard let step = holder.step else { return true }
-        if mayCatchUp(step) {
+        if holder.time.now.rawValue <= clock.present.rawValue &+ 10, mayCatchUp(step) {
             holder.time = holder.time.moved(to: max(holder.time.now, now))
             return true
         }

@@ -68,7 +68,7 @@ extension CoreState {
     mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?) {
         single.mark = ordering.holds.mark
         // A request that has got its keys cannot wait any more, so a write that may need to has a hold ahead of it.
-        if let keys, !ordering.locks.areLocked(keys) || mayNeedOthersToEvict(single.body) {
+        if let keys, !ordering.locks.areLocked(keys) || mayNeedRoom(single.body) {
             queueForRoom(single.body, keys)
         }
         // In strict order the request waits for the whole shard, so that a later request for another key cannot overtake it.
@@ -193,9 +193,8 @@ extension CoreState {
         return groups
     }
 
-    private func mayNeedOthersToEvict(_ body: borrowing HopBatch.Body) -> Bool {
-        body.requests[0].needsMemory && coreCount > 1 && tuning.eviction.policy != .noEviction
-            && body.requests.contains(where: \.command.mayOutgrowRequest)
+    private func mayNeedRoom(_ body: borrowing HopBatch.Body) -> Bool {
+        body.requests[0].needsMemory && body.requests.contains(where: \.command.mayOutgrowRequest)
     }
 
     /// Queues a hold for the keys of a write that is about to be set aside. The hold lets go of them when there is room.
