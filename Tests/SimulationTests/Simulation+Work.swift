@@ -131,7 +131,7 @@ extension Simulation {
                 byNanos: Int64(random.pick([-3000, -900, -400, 400, 5000])) * 1_000_000
                     + Int64(random.below(1_000_000)))
             // Until then the judge allows both clocks.
-            for client in workers where random.once(in: 2) { client.sendsAt = now.advanced(byMillis: 105) }
+            for client in workers where random.once(in: 2) { client.sendsAt = now.advanced(byMillis: 125) }
             pauseMicrosMax = max(pauseMicrosMax, 20_000)
         case .slowReaders:
             (worker.peer.window, worker.readsAt) = (

@@ -38,8 +38,8 @@ final class History {
 
     /// How far a time may lag, because cores look at the clock only now and then.
     private static let lagMillisMax: Int64 = 2
-    /// A clock that is set is followed within this time.
-    private static let followNanos: UInt64 = 101_000_000
+    /// A core looks at the wall clock every 100 ms, and may stall twice for 10 ms before it uses what it has read.
+    private static let followNanos: UInt64 = 121_000_000
 
     init(_ space: KeySpace, _ scheduler: Scheduler) {
         (self.space, self.scheduler) = (space, scheduler)
@@ -172,8 +172,8 @@ final class History {
 
     /// Adds a removal to a key's history: at the end, or before the request that is there.
     private func insert(_ removal: Request, before request: Request?, on key: Int) {
-        if let request, !request.mayBlock,
-            request.operations.contains(where: { $0.time != nil && $0.writes(key) })
+        if let request, !request.mayBlock, case .removal(_, _, let deadline?) = removal.form,
+            request.operations.contains(where: { $0.writes(key) && $0.time?.now ?? deadline > deadline })
         {
             request.expiries.append(removal)
         }

@@ -1,3 +1,4 @@
+import Commands
 import Keyspace
 
 /// The most that the keys have taken, of the node and of its limited key group, measured before each command and after each turn.
@@ -15,6 +16,8 @@ final class MemoryRecord {
     private var (bytes, groupBytes) = (0, 0)
     private var (peak, groupPeak) = (0, 0)
     private var growthMax = 0
+    /// What scripts have added above a limit with nothing left to evict, after a write that needs no memory. Redis lets those go on too.
+    private var unrefusable = 0
     /// The requests that have most recently made a shard grow, now and at each peak.
     private var (growers, peakGrowers, groupPeakGrowers) = ([Request](), [Request](), [Request]())
 
@@ -28,6 +31,10 @@ final class MemoryRecord {
         if let last = old.request, new.bytes > old.bytes {
             last.growth += new.bytes - old.bytes
             growthMax = max(growthMax, last.growth)
+            let isFull =
+                (1..<max(1, bytes)).contains(limit) && shard.evictableCount == 0
+                || (1..<max(1, groupBytes)).contains(groupLimit) && shard.evictableCount(of: .group(1)) == 0
+            if isFull, last.isUnrefusableScript { unrefusable += new.bytes - old.bytes }
             growers = growers.filter { $0 !== last }.suffix(7) + [last]
         }
         samples[core] = new
@@ -44,12 +51,21 @@ final class MemoryRecord {
             ("the key group", groupLimit, groupPeak, groupPeakGrowers),
         ]
         for (name, most, peak, growers) in limits where most > 0 {
-            guard peak > most + most / 64 + cores * growthMax + waitingBytes else { continue }
+            guard peak > most + most / 64 + cores * growthMax + waitingBytes + unrefusable else { continue }
             throw Finding(
                 .limit,
                 "\(name) has held \(peak) bytes under a limit of \(most), though no request added more than \(growthMax)"
                     + growers.map { "\n  \($0.growth) bytes by \($0)" }.joined()
             )
+        }
+    }
+}
+
+extension Request {
+    fileprivate var isUnrefusableScript: Bool {
+        guard case .script = form else { return false }
+        return operations.dropLast().contains {
+            $0.template.writes && !CommandTable.profile(of: $0.template.command).flags.contains(.denyOOM)
         }
     }
 }
