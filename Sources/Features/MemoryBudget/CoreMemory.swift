@@ -130,6 +130,16 @@ package struct CoreMemory {
             ?? .made
     }
 
+    /// Whether a limit is exceeded by more than the eighth of it that writes which cannot wait may take.
+    package func isFarOver(_ scope: KeyScope, on shard: borrowing Shard) -> Bool {
+        var pressure = whole.pressure(of: shard)
+        if case .group(let group) = scope {
+            guard let evictor = groups.evictors[group] else { return false }
+            pressure = evictor.pressure(of: shard)
+        }
+        return pressure.excess > pressure.limit / 8
+    }
+
     /// Whether any core has a key that may go for a limit.
     package func hasKeysToEvict(in scope: KeyScope, with shard: borrowing Shard) -> Bool {
         guard case .group(let group) = scope else { return whole.hasKeysToEvict(with: shard) }

@@ -102,18 +102,17 @@ def test_deadlines_that_are_centuries_away_on_the_source_reach_redis_as_they_are
     assert_same(digest(source), digest(target))
 
 
-@pytest.mark.parametrize("signals", [[signal.SIGHUP], [signal.SIGINT, signal.SIGINT]], ids=["hangup", "twice"])
+@pytest.mark.parametrize("signals", [[signal.SIGHUP], [signal.SIGINT, signal.SIGTERM]], ids=["hangup", "twice"])
 def test_an_import_that_is_aborted_sets_the_deadlines_right(start, signals):
     source, target = pair(start, "redis8")
     run(source, *TIMED)
     with following(target, source) as tool:
         tool.wait_until_caught_up()
-        # It cannot finish while the source is away.
-        with frozen(source):
+        # The second signal has come before the first can end the import in order.
+        with frozen(tool):
             for number in signals:
                 tool.process.send_signal(number)
-                tool.wait_until(lambda: tool.events("finishing") or tool.process.poll() is not None)
-            tool.end(-signals[-1])
+        assert -tool.process.wait(120) in signals, tool.output
     assert run(target, *DEADLINES) == [DEADLINE, (DEADLINE, -1)]
 
 

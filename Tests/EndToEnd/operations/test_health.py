@@ -52,7 +52,8 @@ def small_disk(path):
 
 def test_every_condition_has_a_test_and_is_in_the_manual():
     names = re.findall(r'case \w+ = "(\w+)"', (settings.ROOT / "Sources/Platform/Service/HealthCondition.swift").read_text())
-    files = ["operations/test_health.py", "persistence/test_held_points.py", "replication/test_slow_replicas.py"]
+    files = ["operations/test_health.py", "persistence/test_held_points.py", "replication/test_slow_replicas.py",
+             "cluster/test_unserved_slots.py", "cluster/test_import_lease.py"]
     manual = (settings.ROOT / "docs/health.md").read_text()
     tests = "".join((settings.ROOT / "Tests/EndToEnd" / name).read_text() for name in files)
     assert len(names) > 20 and [name for name in names if f"`{name}`" not in manual] == []

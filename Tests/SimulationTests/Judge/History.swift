@@ -130,6 +130,7 @@ final class History {
         let used = all.filter { command.way == .withoutOwner || space.keys[$0].core == core }
         judgeTime(of: command, operation, request, on: used)
         operation.time = (command.now, command.lateMillis)
+        if command.way == .visit { operation.visitedKeys.formUnion(used) }
         for key in used {
             if command.way == .visit || request.mayBlock {
                 accesses[key].removeAll { $0.request === request }

@@ -181,6 +181,13 @@ final class Reference {
         if operation.template.command == .spop, case .bulk(let member)? = reply {
             (words, expected) = ([Array("SREM".utf8), words[1], member], .integer(1))
         }
+        // A relay whose source is missing ends there. It has no place in its destination's history, and must not expire that key here.
+        if !operation.visitedKeys.isEmpty, reply == .integer(0) || reply == .null || reply?.errorCode != nil {
+            for (key, place) in zip(operation.keys, operation.keyPlaces)
+            where !operation.visitedKeys.contains(key) && operation.writes(key) {
+                words[place] = Array("unvisited".utf8)
+            }
+        }
         // Reads commute, so none may remove what an earlier one has found.
         shard.keepsExpired = !operation.template.writes
         let found = shard.run(

@@ -14,6 +14,9 @@ final class Operation {
     /// The time at which it ran last; nil if it has not.
     var time: (now: UnixMillis, lateMillis: Int32)?
 
+    /// The keys on the shards that it has visited, if it has travelled in a relay.
+    var visitedKeys: Set<Int> = []
+
     func writes(_ key: Int) -> Bool {
         template.writes
             && (template.isForWholeShards

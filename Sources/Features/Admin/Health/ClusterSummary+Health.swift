@@ -53,21 +53,22 @@ extension SlotOutage {
     }
 
     fileprivate var remedy: String {
-        let risk = HealthCondition.forcedFailoverRisk
+        let forcedFailoverRisk = HealthCondition.forcedFailoverRisk
         return switch cause {
         case .noMajority:
             "start the missing primaries, which `coronet cluster check NODE` names, or repair the network; only if they are gone for good, "
-                + "send CLUSTER FAILOVER TAKEOVER to a replica of each, because \(risk)"
+                + "send CLUSTER FAILOVER TAKEOVER to a replica of each, because \(forcedFailoverRisk)"
         case .loadingSavedWrites:
-            "wait for it, or send CLUSTER FAILOVER FORCE to \(replica) to serve without them: \(risk)"
+            "wait for it, or send CLUSTER FAILOVER FORCE to \(replica) to serve without them: \(forcedFailoverRisk)"
         case .noOwner: "assign them with CLUSTER ADDSLOTSRANGE"
         case .restarted: "it goes on by itself"
         case .awaitsReplica(let id):
             "start that replica, or send this node CLUSTER FORGET \(id) to serve without it"
         case .noReplica:
-            "start \(primary); if the shard is gone for good, run `coronet cluster replace \(primary) NEW --via NODE`"
+            "start \(primary); if only a replica returns, send it CLUSTER FAILOVER FORCE, and \(forcedFailoverRisk); "
+                + "if the shard is gone for good, run `coronet cluster replace \(primary) NEW --via NODE`"
         case .savedWrites, .failoverIsOff, .neverSynced, .copyIsTooOld, .notElectedYet:
-            "start \(primary); only if it is gone for good, send CLUSTER FAILOVER FORCE to \(replica), because \(risk)"
+            "start \(primary); only if it is gone for good, send CLUSTER FAILOVER FORCE to \(replica), because \(forcedFailoverRisk)"
         }
     }
 }

@@ -103,7 +103,7 @@ extension CoreState {
         if isCopy || !memory.hasKeysToEvict(in: scope, with: shard),
             compression.isFreeingMemory(of: shard, in: scope)
         {
-            return mayWait ? .later : .made
+            return mayWait || memory.isFarOver(scope, on: shard) ? .later : .made
         }
         if bytesToFit > 0, !pressure.isOver { return .none }
         if replication.importMode.isOn { return .none }
