@@ -48,6 +48,7 @@ struct RequestSampler {
     private(set) var wakesBy: Instant?
     /// The latest time in which the core did not get to run.
     private var stall = (from: Instant.past, to: Instant.past)
+    private var stallSamplesLeft = 0
     private var randomState: UInt64 = 0x9E37_79B9_7F4A_7C15
 
     init() { samples.reserveCapacity(16) }
@@ -63,7 +64,7 @@ struct RequestSampler {
     private mutating func endWatch(at instant: Instant, due: Instant) {
         wakesBy = nil
         guard instant.nanoseconds(since: due) > Self.lateNanosMin else { return }
-        (stall, receivesLeft) = ((turn.began, instant), 1)
+        (stall, receivesLeft, stallSamplesLeft) = ((turn.began, instant), 1, Self.stallSamplesMax)
     }
 
     /// Chooses the next receive to sample. Returns how many receives the present one stands for.
@@ -103,8 +104,8 @@ struct RequestSampler {
     ) {
         let followsStall = instant.nanoseconds(since: stall.to) < Self.lateNanosMin
         var weight = 1
-        if followsStall, samples.count < Self.stallSamplesMax {
-            receivesLeft = 1
+        if followsStall, stallSamplesLeft > 0 {
+            (receivesLeft, stallSamplesLeft) = (1, stallSamplesLeft - 1)
         } else {
             weight = drawNext(at: instant)
         }
