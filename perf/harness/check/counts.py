@@ -91,6 +91,8 @@ class Counter:
 def make_busy(group: Group, client: Client) -> None:
     # All timers fire now, and so none of them during the loads.
     group.step(2000 * MILLISECOND)
+    # The node takes that leap for a stall, and measures the latency of all requests right after one.
+    group.step(10 * MILLISECOND)
     requests = LOADS["get"].requests(1000, random.Random(0))
     for _ in range(BUSY_REQUESTS * group.members[0].cores // len(requests)):
         client.exchange(requests)
