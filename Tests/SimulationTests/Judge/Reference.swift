@@ -182,7 +182,9 @@ final class Reference {
             (words, expected) = ([Array("SREM".utf8), words[1], member], .integer(1))
         }
         // A relay whose source is missing ends there. It has no place in its destination's history, and must not expire that key here.
-        if !operation.visitedKeys.isEmpty, reply == .integer(0) || reply == .null || reply?.errorCode != nil {
+        if !operation.visitedKeys.isEmpty, !request.mayBlock,
+            reply == .integer(0) || reply == .null || reply?.errorCode != nil
+        {
             for (key, place) in zip(operation.keys, operation.keyPlaces)
             where !operation.visitedKeys.contains(key) && operation.writes(key) {
                 words[place] = Array("unvisited".utf8)
