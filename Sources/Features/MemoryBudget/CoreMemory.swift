@@ -146,6 +146,11 @@ package struct CoreMemory {
         return groups.evictors[group]?.hasKeysToEvict(with: shard) == true
     }
 
+    /// Whether all keys that could be evicted for some limit are locked.
+    package var isEvictionStuck: Bool {
+        whole.shared.isStuck || groups.limited.contains { groups.evictors[$0]?.shared.isStuck == true }
+    }
+
     /// The turn's slice of eviction for `maxmemory`. Called once a turn while there is a limit.
     package mutating func evictAhead(
         on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace = .ahead, at moment: Moment

@@ -167,8 +167,14 @@ final class History {
             }
             expired[key] = (deadline, finder?.sent.instant ?? scheduler.monotonic)
         }
-        // The command that has found it expired comes after it.
-        insert(removal, before: finder, on: key)
+        // The command that has found it expired comes after it, also if that command has paused meanwhile.
+        let writer = accesses[key].last.map(\.request).flatMap { last in
+            last === running
+                && last.operations.allSatisfy { operation in
+                    operation.template.writes && deadline.map { operation.time?.now ?? $0 > $0 } == true
+                } ? last : nil
+        }
+        insert(removal, before: finder ?? writer, on: key)
     }
 
     /// Adds a removal to a key's history: at the end, or before the request that is there.

@@ -174,6 +174,7 @@ extension Evictor {
         let needed = max(1, wanted * VictimSizes.one / yield)
         let freed = evict(
             atLeast: needed, within: settings.evictionCycles, choice, from: &shard, locks: locks, at: now)
+        shared.setStuck(freed.isStuck, id)
         let isPaid = freed.counted >= needed || freed.bytes >= choice.freedBytesMax
         let paid = isPaid ? wanted : min(wanted, freed.counted * yield / VictimSizes.one)
         work.pending = max(work.pending - (freed.bytes - paid), -scale / 64)
@@ -194,7 +195,10 @@ extension Evictor {
     /// Nothing has to be evicted any more.
     mutating func dropDebts() {
         (work.pending, work.isBehind) = (0, false)
-        if case let debt = shared.debt(of: id), debt > 0 { shared.settle(debt, of: id) }
+        if case let debt = shared.debt(of: id), debt > 0 {
+            shared.setStuck(false, id)
+            shared.settle(debt, of: id)
+        }
     }
 
     private func barScore(on shard: borrowing Shard, at now: UnixMillis) -> UInt64 {
@@ -230,11 +234,11 @@ extension Evictor {
     }
 
     /// Evicts until the victims count for `bytes`, or until `cycles` have passed (`.max` for no limit). Locked keys are skipped.
-    /// `isExhausted` means that no key is left that `choice` allows.
+    /// `isExhausted` means that no key is left that `choice` allows, and `isStuck` that all candidates were locked.
     private mutating func evict(
         atLeast bytes: Int, within cycles: UInt64, _ choice: Choice, from shard: inout Shard,
         locks: some KeyLocks, at now: UnixMillis
-    ) -> (keys: Int, bytes: Int, counted: Int, isExhausted: Bool) {
+    ) -> (keys: Int, bytes: Int, counted: Int, isExhausted: Bool, isStuck: Bool) {
         let (began, before, hasLocks) = (Cycles.now(), shard.usedBytes(of: scope), !locks.isIdle)
         var (keys, skipped, counted, used) = (0, 0, 0, before)
         var isExhausted = false
@@ -272,7 +276,7 @@ extension Evictor {
         work.cyclesThisTurn &+= spent
         work.surveyed.evicted += keys
         if keys > 0 { output.requests.append(.evicted(cycles: spent)) }
-        return (keys, freed, max(0, counted), isExhausted)
+        return (keys, freed, max(0, counted), isExhausted, keys == 0 && skipped > EvictionWork.skippedMax)
     }
 
     /// The one place where eviction removes a key. The shard records it for the AOF, replicas and watchers.

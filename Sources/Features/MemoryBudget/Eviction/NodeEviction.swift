@@ -16,6 +16,8 @@ final class NodeEviction: Sendable {
         private let paddingBefore = SIMD8<UInt64>()
         /// Bytes that the core is to free.
         let debt = Atomic<Int>(0)
+        /// Its last attempt to pay has met only locked keys.
+        let isStuck = Atomic<Bool>(false)
         private let paddingBetween = SIMD8<UInt64>()
         /// The sum of the shares up to and including this core's, of `whole`.
         let sharesEnd = Atomic<Int>(0)
@@ -118,6 +120,16 @@ final class NodeEviction: Sendable {
     var owed: Int { debts.load(ordering: .acquiring) }
 
     func debt(of core: CoreID) -> Int { accounts[core.index].debt.load(ordering: .relaxed) }
+
+    func setStuck(_ isStuck: Bool, _ core: CoreID) {
+        accounts[core.index].isStuck.store(isStuck, ordering: .relaxed)
+    }
+
+    /// Whether there are debts, and no core that has one can pay it before keys are unlocked.
+    var isStuck: Bool {
+        let debtors = accounts.filter { $0.debt.load(ordering: .relaxed) > 0 }
+        return !debtors.isEmpty && debtors.allSatisfy { $0.isStuck.load(ordering: .relaxed) }
+    }
 
     /// Announces bytes that the caller then has to `charge` or `withdraw`.
     func announce(_ bytes: Int) { debts.add(bytes, ordering: .relaxed) }

@@ -62,7 +62,7 @@ extension CoreState {
     mutating func queueTime(of part: Part, _ step: Step) {
         part.mark = ordering.holds.mark
         guard hasFenceTime(step) else { return }
-        (part.looked, part.hasFenceTime) = (now, true)
+        (part.looked, part.setBackMillis, part.hasFenceTime) = (now, background.clock.setBackMillis, true)
         part.timeHold = ordering.holds.begin(at: now, isFenced: true)
     }
 
@@ -74,7 +74,7 @@ extension CoreState {
         if step.parts.count == 1, !step.isTimed, let time = ordering.holds.timeOfWave(since: part.mark) {
             fixTime(of: step, at: time)
         }
-        part.looked = step.isTimed ? step.now : now
+        (part.looked, part.setBackMillis) = (step.isTimed ? step.now : now, background.clock.setBackMillis)
         if stopsExpiry { part.timeHold = ordering.holds.begin(at: part.looked, isFenced: false) }
         if step.parts.count == 1, step.work.hold == nil, part.commands == nil, !step.isTimed {
             fixTime(of: step, at: part.looked)
@@ -84,7 +84,12 @@ extension CoreState {
     /// All parts have their keys, and no other core is working on the step.
     func settleTime(of step: Step) {
         guard !step.isTimed else { return }
-        let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) { max($0, $1.looked) }
+        // A time from before the clock was set back would lie in the future.
+        let setBack = step.parts.reduce(background.clock.setBackMillis) { max($0, $1.setBackMillis) }
+        let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) {
+            let late = step.isDoneInFirstRound ? 0 : setBack - $1.setBackMillis
+            return max($0, UnixMillis(rawValue: $1.looked.rawValue - late))
+        }
         let isLate = now > earliest && !step.isDoneInFirstRound
         fixTime(of: step, at: isLate && mayCatchUp(step) ? now : earliest)
     }

@@ -231,6 +231,8 @@ extension CoreState {
     }
 
     private mutating func receive(cluster message: ClusterMessage) {
+        // CLUSTER SHARDS reports the offset. Another core has published its writes before it sent the message.
+        publishOutsideOfStep()
         cluster.receive(message, clusterInputs, on: &shard)
         performClusterActions()
     }

@@ -332,7 +332,7 @@ extension CoreState {
         return report.advanced(to: node.journal.offset)
     }
 
-    private mutating func publishOutsideOfStep() {
+    mutating func publishOutsideOfStep() {
         if !journaling.isCollecting, !effects.isInTransaction { publishEffects() }
     }
 

@@ -267,9 +267,10 @@ extension CoreState {
         let part = step.part(of: id)
         let since = part.awaitsRoomSince.take() ?? instant
         guard isOverMemory, !keepsOthersFromEvicting(wholeShards: true),
-            instant < since.advanced(byMillis: Self.refusalPatienceMillis),
-            case .later = admitResult(
-                of: step, mayWait: instant < since.advanced(byMillis: Self.holderPatienceMillis))
+            case .later = admitResult(of: step, mayWait: true),
+            instant
+                < since.advanced(
+                    byMillis: memory.isEvictionStuck ? Self.holderPatienceMillis : Self.stepPatienceMillis)
         else { return false }
         part.awaitsRoomSince = since
         ordering.stepsAwaitingRoom.append((message, step))
@@ -300,8 +301,8 @@ extension CoreState {
     /// A script or a step that waits for room keeps others from its keys, which may be all that could be evicted. After so long it goes
     /// on with what its own core can evict.
     private static var holderPatienceMillis: UInt64 { 20 }
-    /// If that is too little, a step waits for the other cores for so long before it is refused.
-    private static var refusalPatienceMillis: UInt64 { 2000 }
+    /// A step waits for so long if other cores can evict and are only slow.
+    private static var stepPatienceMillis: UInt64 { 2000 }
 
     /// Before a script runs. False if it has to wait until other cores have evicted.
     mutating func makeRoom(for script: inout ScriptRequest, _ arguments: Arguments, mayWait: Bool) -> Bool {
