@@ -62,7 +62,7 @@ extension CoreState {
     mutating func queueTime(of part: Part, _ step: Step) {
         part.mark = ordering.holds.mark
         guard hasFenceTime(step) else { return }
-        (part.looked, part.setBackMillis, part.hasFenceTime) = (now, background.clock.setBackMillis, true)
+        (part.looked, part.hasFenceTime) = (now, true)
         part.timeHold = ordering.holds.begin(at: now, isFenced: true)
     }
 
@@ -74,7 +74,7 @@ extension CoreState {
         if step.parts.count == 1, !step.isTimed, let time = ordering.holds.timeOfWave(since: part.mark) {
             fixTime(of: step, at: time)
         }
-        (part.looked, part.setBackMillis) = (step.isTimed ? step.now : now, background.clock.setBackMillis)
+        part.looked = step.isTimed ? step.now : now
         if stopsExpiry { part.timeHold = ordering.holds.begin(at: part.looked, isFenced: false) }
         if step.parts.count == 1, step.work.hold == nil, part.commands == nil, !step.isTimed {
             fixTime(of: step, at: part.looked)
@@ -84,22 +84,21 @@ extension CoreState {
     /// All parts have their keys, and no other core is working on the step.
     func settleTime(of step: Step) {
         guard !step.isTimed else { return }
-        // A time from before the clock was set back would lie in the future.
-        let setBack = step.parts.reduce(background.clock.setBackMillis) { max($0, $1.setBackMillis) }
-        let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) {
-            let late = step.isDoneInFirstRound ? 0 : setBack - $1.setBackMillis
-            return max($0, UnixMillis(rawValue: $1.looked.rawValue - late))
-        }
-        let isLate = now > earliest && !step.isDoneInFirstRound
-        fixTime(of: step, at: isLate && mayCatchUp(step) ? now : earliest)
+        let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) { max($0, $1.looked) }
+        let isLate = latestTime > earliest && !step.isDoneInFirstRound
+        fixTime(of: step, at: isLate && mayCatchUp(step) ? latestTime : earliest)
     }
+
+    /// `now` is ahead of the present while a wave runs that was sent before the clock was set back.
+    private var latestTime: UnixMillis { min(now, clock.present) }
 
     /// Whether a step that holds its keys may go on to the present: nothing waits behind it that has an earlier time, or whose
     /// effects somebody may have seen on another shard.
     func mayCatchUp(_ step: Step) -> Bool {
         coreCount == 1
             || step.parts.allSatisfy {
-                office.fencedCount(on: $0.core, afterRaisingTo: now.rawValue) == ($0.hasFenceTime ? 1 : 0)
+                office.fencedCount(on: $0.core, afterRaisingTo: latestTime.rawValue)
+                    == ($0.hasFenceTime ? 1 : 0)
             }
     }
 

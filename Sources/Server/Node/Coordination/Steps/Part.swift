@@ -27,8 +27,6 @@ final class Part: @unchecked Sendable {
     var mark: UInt64 = 0
     /// The time of the step's fence. Without one, when it got its keys.
     var looked = UnixMillis(rawValue: 0)
-    /// By how much the wall clock had been set back in all then.
-    var setBackMillis: Int64 = 0
     /// Set while it waits for other cores to evict.
     var awaitsRoomSince: Instant?
     var hasFenceTime = false
