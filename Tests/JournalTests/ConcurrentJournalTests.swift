@@ -94,6 +94,25 @@ import Wire
         }
     }
 
+    /// With an AOF the message itself takes the lock, since it is not meant for the file.
+    @Test(arguments: [(Journal.Audience.replicas, 1), (.all, 101)])
+    func aMessageAmongWritesLeavesThemFreeOfTheLock(writes audience: Journal.Audience, lockedCount: Int) {
+        let (write, message) = (Array("write".utf8), Array("message".utf8))
+        let (file, replica) = (
+            journal.openCursor(for: .aof).cursor, journal.openCursor(for: .replicas).cursor
+        )
+        var stream = select(0)
+        for _ in 0..<100 {
+            let end = journal.append(write.span.raw, for: audience, databases: (0, 0))
+            journal.append(message.span.raw, for: .replicas)
+            stream += write + message
+            #expect(journal.endForAOF == (audience == .all ? end : 0))
+        }
+        #expect(journal.lockedAppendCount == lockedCount)
+        #expect(read(replica) == stream && journal.offset == stream.count)
+        #expect(read(file) == (audience == .all ? select(0) + repeatElement(write, count: 100).joined() : []))
+    }
+
     @Test(arguments: [3, 100, 1_000_000])
     func readersGetTheAppendsInTheOrderOfTheirPositions(oddEvery: Int) async throws {
         let (progress, count, seed) = (Progress(), 2000, UInt64(oddEvery))
@@ -127,6 +146,8 @@ import Wire
             if append.seen.offset < streams[1].count { faults += 1 }
             if append.audience.contains(.aof), append.seen.endForAOF < end { faults += 1 }
         }
+        let endsForAOF = Set(appends.filter { $0.audience.contains(.aof) }.map(\.end) + [0])
+        faults += appends.count { !endsForAOF.contains($0.seen.endForAOF) }
         let (found, boundaries) = await ((file, replica, frames), Set(offsets.values))
         let areEqual = [
             isEqual(found.0.bytes, streams[0]), isEqual(found.1.bytes, streams[1]),

@@ -183,8 +183,8 @@ enum Rules {
         "Links/SocketAddress.swift": "the shim writes an address into a string",
         "Node/Coordination/Mail/Inbox.swift":
             "a lock-free stack of retained addresses, on a cache line of its own",
-        "Node/Coordination/Mail/MailGrid.swift":
-            "an envelope is handed from core to core, owned by one at a time",
+        "Node/Coordination/Mail/Envelope.swift": "a cache line that one queue at a time owns",
+        "Node/Coordination/Hops/RequestBlock.swift": "requests and their bytes in one block of memory",
         "Node/Coordination/Lending/ShardLoan.swift": "handed from core to core, owned by one at a time",
         "Node/Coordination/Transactions/Watch.swift": "each field belongs to one of two cores",
         "Buffers/ReplyLoans.swift": "values and a reply buffer are lent to the ring until their send is over",

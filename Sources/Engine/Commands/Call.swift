@@ -26,6 +26,8 @@ public struct Call: ~Copyable, ~Escapable {
     public var random: UInt64
     /// The node's `maxmemory`; 0 if it has none.
     @usableFromInline var maxMemory = 0
+    /// The slot of its first key, if that has been computed.
+    @usableFromInline package var knownSlot: Slot?
 
     /// A call; `stringLengthMax` is 512 MiB unless configured.
     @_lifetime(copy arguments)
@@ -51,8 +53,9 @@ public struct Call: ~Copyable, ~Escapable {
     package init(
         _ command: CommandID, _ arguments: Arguments, hash: KeyHash, database: DatabaseIndex, now: UnixMillis,
         lateMillis: Int32 = 0, flags: CallFlags, stringLengthMax: Int, databaseCount: Int, random: UInt64 = 0,
-        maxMemory: Int
+        maxMemory: Int, slot: Slot? = nil
     ) {
+        self.knownSlot = slot
         self.lateMillis = lateMillis
         self.command = command
         self.arguments = arguments

@@ -39,15 +39,15 @@ extension Executor {
         return nil
     }
 
-    /// Runs one shard's keys of an MGET. Writes the values without an array header, and appends the length of each.
+    /// Runs one shard's keys of an MGET. Writes the values without an array header, and reports the length of each.
     package static func getEach(
-        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, lengths: inout [Int]
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, length: (Int) -> Void
     ) {
         shard.observe(call)
         call.forEachKey(in: &shard, call.reading) { shard, found in
             let start = reply.buffer.count
             reply.stringOrNull(found, in: &shard)
-            lengths.append(reply.buffer.count - start)
+            length(reply.buffer.count - start)
         }
     }
 

@@ -47,19 +47,6 @@ package struct RequestCopy: Sendable {
     }
 }
 
-extension RequestCopy {
-    /// Lists where the command's name is, and some keys with what belongs to them; with nil all arguments.
-    /// - Parameter step: arguments from one key to the next.
-    package func listRanges(ofKeys indices: [Int]?, step: Int, in list: inout [ArgumentRange]) {
-        guard let indices else { return list += ranges }
-        list.reserveCapacity(1 + indices.count * step)
-        list.append(ranges[0])
-        for index in indices {
-            for offset in 0..<step { list.append(ranges[index + offset]) }
-        }
-    }
-}
-
 /// Collects keys, one after the other, as the arguments of a request.
 package struct KeyList {
     private var bytes: [UInt8] = []

@@ -147,8 +147,8 @@ package final class Journal: Sendable {
 
     /// A range whose last `count` bytes the caller has to `commit`.
     func reserve(_ count: Int, for audience: Audience, databases: (first: Int, last: Int)?) -> Range<Int64> {
-        if let databases, databases.first == databases.last,
-            let start = front.reservations.reserve(count, for: audience, in: databases.first)
+        if databases?.first == databases?.last,
+            let start = front.reservations.reserve(count, for: audience, in: databases?.first)
         {
             return start..<start + Int64(count)
         }
@@ -255,6 +255,9 @@ package final class Journal: Sendable {
             return store.firstOffset...store.offset
         }
     }
+
+    /// How many appends have taken the lock.
+    package var lockedAppendCount: Int { withStore { $0.appendCount } }
 
     /// Memory held, spare segments included.
     package var memoryBytes: Int { withStore { $0.segments.memoryBytes } }

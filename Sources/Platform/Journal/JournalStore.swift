@@ -30,6 +30,7 @@ struct JournalStore: ~Copyable, Sendable {
     /// Offsets before this position belong to another replication history.
     private(set) var historyStart: Int64 = 0
     var packing = BacklogPacking()
+    private(set) var appendCount = 0
     private var cursors: [Journal.Cursor] = []
     private var unusedPositions: [CursorPosition] = []
     private var selectBuffer = ByteBuffer()
@@ -65,10 +66,21 @@ struct JournalStore: ~Copyable, Sendable {
             if isKnown != true { select.appendSelect(databases.first) }
             selected = (databases.last, audience)
         }
-        if runs[runs.count - 1].audience != audience { beginRun(atOffset: offset, for: audience, front) }
+        appendCount += 1
+        let last = runs[runs.count - 1]
+        if last.audience != audience { beginRun(atOffset: offset, for: audience, front) }
         let range = end..<end + Int64(select.count + count)
         advance(to: range.upperBound)
-        front.reservations.reopen(at: end, for: audience, in: databases?.last)
+        // After a message among writes, the next append is most likely a write again.
+        let isAmongWrites =
+            databases == nil && last.position < range.lowerBound && last.audience == selected?.audience
+            && last.audience.isStrictSuperset(of: audience)
+        if isAmongWrites { beginRun(atOffset: offset, for: last.audience, front) }
+        let next = isAmongWrites ? last.audience : audience
+        front.reservations.reopen(
+            at: end, for: next,
+            in: selected?.audience.isSuperset(of: next) == true ? selected?.database : nil,
+            isAfterBytesForAOF: audience.contains(.aof))
         Segment.write(select.bytes, at: range.lowerBound, appendEnd: range.upperBound) {
             segments.segment($0, front.index)
         }

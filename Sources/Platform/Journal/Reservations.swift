@@ -6,26 +6,28 @@ import Synchronization
 /// It holds the journal's end. An append of the same kind needs no SELECT and leaves the relation of positions to
 /// offsets as it is, so one atomic addition reserves its range. A closed counter is negative, and so an addition that
 /// comes too late fails. Any other append closes the open counter under the journal's lock, and opens its own.
+///
+/// Bytes that need no database, such as a message, use any open counter of their audience.
 @usableFromInline
 struct Reservations: ~Copyable, Sendable {
-    /// Higher databases have no counter.
-    @inlinable static var databaseCount: Int { 16 }
+    /// Those of each audience: one for each of the first 16 databases, and one for when none of those is selected.
+    @inlinable static var countersPerAudience: Int { 17 }
 
     private let paddingBefore = SIMD8<UInt64>()
     /// The counter that was opened last.
     @usableFromInline let latest = Atomic<Int>(0)
     /// The end, and the end of the AOF's bytes, without what the open counter has handed out.
-    private let closedEnd = Atomic<Int64>(0)
+    @usableFromInline let closedEnd = Atomic<Int64>(0)
     @usableFromInline let closedEndForAOF = Atomic<Int64>(0)
     private let paddingBetween = SIMD8<UInt64>()
-    @usableFromInline let counters = InlineArray<256, Atomic<Int64>> { _ in Atomic(.min) }
+    @usableFromInline let counters = InlineArray<272, Atomic<Int64>> { _ in Atomic(.min) }
     private let paddingAfter = SIMD8<UInt64>()
 
-    private static func counter(for audience: Journal.Audience, in database: Int) -> Int? {
-        database < databaseCount ? Int(audience.rawValue) * databaseCount + database : nil
+    private static func counter(for audience: Journal.Audience, in database: Int?) -> Int {
+        Int(audience.rawValue) * countersPerAudience + min(database ?? .max, countersPerAudience - 1)
     }
 
-    @inlinable static func isForAOF(_ counter: Int) -> Bool { (counter / databaseCount) & 1 != 0 }
+    @inlinable static func isForAOF(_ counter: Int) -> Bool { (counter / countersPerAudience) & 1 != 0 }
 
     var end: Int64 {
         let end = counters[latest.load(ordering: .acquiring)].load(ordering: .acquiring)
@@ -35,13 +37,17 @@ struct Reservations: ~Copyable, Sendable {
     @inlinable var endForAOF: Int64 {
         let counter = latest.load(ordering: .acquiring)
         let end = Self.isForAOF(counter) ? counters[counter].load(ordering: .acquiring) : -1
-        return end >= 0 ? end : closedEndForAOF.load(ordering: .acquiring)
+        // A counter that has handed out nothing may stand behind bytes for others.
+        return end > closedEnd.load(ordering: .acquiring) ? end : closedEndForAOF.load(ordering: .acquiring)
     }
 
     /// The start of a range of `count` bytes; nil unless the counter for this kind of append is open.
-    func reserve(_ count: Int, for audience: Journal.Audience, in database: Int) -> Int64? {
-        guard let counter = Self.counter(for: audience, in: database),
-            counter == latest.load(ordering: .relaxed)
+    /// - Parameter database: nil if any will do.
+    func reserve(_ count: Int, for audience: Journal.Audience, in database: Int?) -> Int64? {
+        let counter = latest.load(ordering: .relaxed)
+        let (open, selected) = counter.quotientAndRemainder(dividingBy: Self.countersPerAudience)
+        guard open == Int(audience.rawValue),
+            database == nil || database == selected && selected < Self.countersPerAudience - 1
         else { return nil }
         let start = counters[counter].wrappingAdd(Int64(count), ordering: .acquiringAndReleasing).oldValue
         return start >= 0 ? start : nil
@@ -55,7 +61,7 @@ struct Reservations: ~Copyable, Sendable {
         var end = counters[counter].load(ordering: .acquiring)
         while end >= 0 {
             // First, because whoever finds the counter closed reads these.
-            setEnd(end, isForAOF: Self.isForAOF(counter))
+            setEnd(end, isForAOF: Self.isForAOF(counter) && end > closedEnd.load(ordering: .relaxed))
             let (isClosed, found) = counters[counter].compareExchange(
                 expected: end, desired: .min, ordering: .acquiringAndReleasing)
             if isClosed { return end }
@@ -67,16 +73,16 @@ struct Reservations: ~Copyable, Sendable {
     }
 
     /// All counters are closed, and an append has been given the range up to `end`.
-    /// - Parameter database: where the append ends; nil if it selects none.
-    func reopen(at end: Int64, for audience: Journal.Audience, in database: Int?) {
-        setEnd(end, isForAOF: audience.contains(.aof))
-        guard let database, let counter = Self.counter(for: audience, in: database) else { return }
+    /// - Parameter database: the one that all of the audience has selected there; nil if there is none.
+    func reopen(at end: Int64, for audience: Journal.Audience, in database: Int?, isAfterBytesForAOF: Bool) {
+        setEnd(end, isForAOF: isAfterBytesForAOF)
+        let counter = Self.counter(for: audience, in: database)
         latest.store(counter, ordering: .releasing)
         counters[counter].store(end, ordering: .releasing)
     }
 
     private func setEnd(_ end: Int64, isForAOF: Bool) {
-        closedEnd.store(end, ordering: .releasing)
         if isForAOF { closedEndForAOF.store(end, ordering: .releasing) }
+        closedEnd.store(end, ordering: .releasing)
     }
 }

@@ -2,6 +2,7 @@ import Commands
 import Hooks
 import Keyspace
 import Reactor
+import Wire
 
 /// A parsed request that waits to be executed within this turn.
 @usableFromInline
@@ -15,6 +16,10 @@ package struct PendingRequest {
     @usableFromInline package var rangeCount: UInt32
     /// nil when the name is unknown.
     @usableFromInline package var command: CommandID?
+    /// Of its first key, on a node of several cores.
+    @usableFromInline package var slot: Slot?
+    /// That key is this core's, so its entry is worth prefetching.
+    @usableFromInline package var isLocal = false
     /// Of its first key, where it has one.
     @usableFromInline package var hash: KeyHash
 

@@ -40,8 +40,6 @@ extension [LentValue] {
 
 /// The lent values among the replies of a batch, which has only their frames. Travels with the batch.
 package struct BatchLoans: Sendable {
-    /// Set where every reply goes to the connection that asked for it.
-    package var areAllowed = false
     package var byteCount = 0
     private var values: [Int: [LentValue]] = [:]
 
@@ -53,12 +51,6 @@ package struct BatchLoans: Sendable {
     package mutating func add(_ lent: [LentValue], request: Int) {
         values[request, default: []] += lent
         byteCount += lent.byteCount
-    }
-
-    /// Forgets the values, whose loans are the connections' to end.
-    package mutating func reset() {
-        if byteCount > 0 { values = [:] }
-        (areAllowed, byteCount) = (false, 0)
     }
 }
 

@@ -8,16 +8,22 @@ import Testing
     /// One core, and the numbers that it has received. Unchecked: one task at a time uses it.
     private final class Member: @unchecked Sendable {
         var office: PostOffice
+        var spare = SpareEnvelopes()
         var received: [Int] = []
 
         init(_ index: Int, _ grid: MailGrid) { office = PostOffice(id: CoreID(index), grid: grid) }
 
         func post(_ numbers: Int..., to core: Int) {
-            var messages: [Message] = numbers.map {
-                .control(ControlCall(origin: CoreID(0), round: UInt64($0), core: CoreID(0)) { _ in true })
+            var mail = MailQueue()
+            for number in numbers {
+                let call = ControlCall(origin: CoreID(0), round: UInt64(number), core: CoreID(0)) { _ in true
+                }
+                mail.append(.control(call), &spare)
             }
-            office.post(&messages, to: CoreID(core))
+            office.post(&mail, to: CoreID(core))
         }
+
+        func completeFence() { office.completeFence(&spare) }
 
         /// Begins a fenced turn that sends a number to these cores.
         func announce(_ number: Int, to cores: [Int]) {
@@ -29,7 +35,7 @@ import Testing
         func readDue() {
             guard office.takeInMail() else { return }
             office.orderMail()
-            while case .control(let call as ControlCall)? = office.takeDue() {
+            while case .control(let call as ControlCall)? = office.takeDue(&spare) {
                 received.append(Int(call.round))
             }
         }
@@ -39,7 +45,8 @@ import Testing
             guard office.takeInMail() else { return }
             office.orderMail()
             for position in (0..<office.senderCount).reversed() {
-                while case .control(let call as ControlCall)? = office.take(from: office.sender(position)) {
+                let sender = office.sender(position)
+                while case .control(let call as ControlCall)? = office.take(from: sender, &spare) {
                     received.append(Int(call.round))
                 }
             }
@@ -80,7 +87,7 @@ import Testing
         for number in 0..<3000 {
             cores[0].office.needsFence = number % 7 == 0
             cores[0].post(2 * number, 2 * number + 1, to: 1)
-            cores[0].office.completeFence()
+            cores[0].completeFence()
             if number % 100 == 0 { cores[1].read() }
         }
         cores[1].read()
@@ -94,7 +101,7 @@ import Testing
         #expect(cores[2].received == [])
         let sleepsOverAnIncompleteFence = cores[2].office.mayFallAsleep()
         #expect(sleepsOverAnIncompleteFence)
-        cores[1].office.completeFence()
+        cores[1].completeFence()
         let sleepsOverACompleteOne = cores[2].office.mayFallAsleep()
         #expect(!sleepsOverACompleteOne)
         cores[0].post(2, to: 2)
@@ -108,7 +115,7 @@ import Testing
         cores[2].readDue()
         #expect(cores[2].received == [])
         cores[0].announce(2, to: [1])
-        cores[0].office.completeFence()
+        cores[0].completeFence()
         cores[2].readDue()
         #expect(cores[2].received == [1])
     }
@@ -117,7 +124,7 @@ import Testing
         let grid = MailGrid(coreCount: 4)
         let sender = Member(1, grid)
         sender.announce(1, to: [2, 3])
-        sender.office.completeFence()
+        sender.completeFence()
         #expect(grid.inboxes[0].isEmpty && grid.inboxes[0].clock == 0)
         #expect(!grid.inboxes[2].isEmpty && grid.inboxes[2].clock == 1)
     }
@@ -137,7 +144,7 @@ import Testing
                     sent += 1
                     turns[index] = turn
                 } else {
-                    cores[index].office.completeFence()
+                    cores[index].completeFence()
                     turns[index] = nil
                 }
             } else if random.once(in: 2) {
@@ -148,7 +155,7 @@ import Testing
                 )
             }
         }
-        for core in cores { core.office.completeFence() }
+        for core in cores { core.completeFence() }
         for core in cores { core.read() }
         #expect(cores.reduce(0) { $0 + $1.received.count } == sent)
         #expect(haveOneOrder(cores))
@@ -162,7 +169,7 @@ import Testing
                     var random = SimulatedRandom(seed: UInt64(index + 1))
                     for turn in 0..<turnCount {
                         core.announce(4 * turn + index, to: Array((0..<4).shuffled(using: &random).prefix(3)))
-                        core.office.completeFence()
+                        core.completeFence()
                         core.read()
                         if turn % 64 == 0 { await Task.yield() }
                     }

@@ -186,7 +186,7 @@ struct DataFiles {
         while let piece = try? disk.read(path, from: end, count: count), piece.first ?? 0 != 0 {
             if let last = CopyJudge.commands(in: piece).last {
                 end += last.end
-            } else if piece.count == count, count < 1 << 20 {
+            } else if piece.count == count, count < 1 << 26 {
                 count *= 4
             } else {
                 break

@@ -28,26 +28,17 @@ extension Strings {
     }
 }
 
-// An MSET over several shards: each stores its pairs for now, and settles them or takes them back when all have reported.
+// An MSET on a nearly full shard stores its pairs for now, and then settles them or takes them back.
 extension MultiKey {
     /// Stores the call's pairs so that it can be taken back.
     /// - Returns: what the keys held before, in their order; nil where there is no room, and then nothing has changed.
     public static func storePairsForNow(_ call: borrowing Call, on shard: inout Shard) -> [Replaced]? {
         var replaced: [Replaced] = []
         replaced.reserveCapacity(call.arguments.count / 2)
-        return storePairsForNow(call, on: &shard, appendingTo: &replaced) ? replaced : nil
-    }
-
-    /// Stores the call's pairs so that it can be taken back, and appends what the keys held before. Returns false where there is no
-    /// room, and then nothing has changed.
-    package static func storePairsForNow(
-        _ call: borrowing Call, on shard: inout Shard, appendingTo replaced: inout [Replaced]
-    ) -> Bool {
         #if DEBUG
             shard.showWitness(call)
         #endif
         shard.observePairs(call)
-        let start = replaced.count
         let isDone = call.forEachPair(in: &shard) { shard, key, hash, value in
             let old = shard.storeForNow(
                 key, hash, in: call.database, value: value, encoding: .natural(for: value), at: call.now,
@@ -55,10 +46,9 @@ extension MultiKey {
             if let old { replaced.append(old) }
             return old != nil
         }
-        if isDone { return true }
-        takeBackPairs(Array(replaced[start...]), of: call, on: &shard)
-        replaced.removeSubrange(start...)
-        return false
+        if isDone { return replaced }
+        takeBackPairs(replaced, of: call, on: &shard)
+        return nil
     }
 
     /// Gives the call's first keys back what they held before.
@@ -73,6 +63,17 @@ extension MultiKey {
 }
 
 extension Shard {
+    /// Whether this shard's share of an MSET can be stored, with the help of the reserve. An eighth is added for the sizes of blocks.
+    package mutating func admitsPairs(_ arguments: borrowing Arguments) -> Bool {
+        var bytes = 0
+        for key in stride(from: 1, to: arguments.count - 1, by: 2) {
+            let length = arguments[key].byteCount + arguments[key + 1].byteCount
+            if isOversized(length, key: arguments[key]) { return false }
+            bytes += length + length / 8 + 64
+        }
+        return admits(bytes: bytes)
+    }
+
     /// True if the arguments surely fit as so many new keys: each with a block of up to twice its size, a new slab
     /// and a new table segment, and the directory twice as large. One pair needs no certainty: it is stored or not.
     package func hasRoom(for arguments: borrowing Arguments) -> Bool {

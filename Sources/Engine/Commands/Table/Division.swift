@@ -11,9 +11,10 @@ package enum Division: Equatable {
     /// Its keys cannot be told, as of an MSET with a key and no value. Any core gives the error.
     case malformed
 
+    /// - Parameter firstSlot: that of the profile's first key, if it is known.
     package init(
         _ command: CommandID, _ arguments: borrowing Arguments, _ profile: CommandProfile, coreCount: Int,
-        stripeWidth: Int?
+        stripeWidth: Int?, firstSlot: Slot? = nil
     ) {
         switch profile.route {
         case .connection: self = .indivisible
@@ -27,7 +28,8 @@ package enum Division: Equatable {
             } else if command.readsUndeclaredKeys(arguments) {
                 self = .indivisible
             } else {
-                let core = Slot.of(key: arguments[keys[0]]).owner(
+                let known = keys[0] == Int(profile.keys.first) ? firstSlot : nil
+                let core = (known ?? Slot.of(key: arguments[keys[0]])).owner(
                     amongCores: coreCount, stripeWidth: stripeWidth)
                 self = .whole(core: core)
                 for key in keys.dropFirst()

@@ -43,7 +43,8 @@ extension CoreState {
     }
 
     private mutating func clientPause(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard let request = ClientPause(call.arguments, at: now, reply: &connections[index].reply) else {
+        guard let request = ClientPause(call.arguments, at: pauseTime, reply: &connections[index].reply)
+        else {
             return .goOn
         }
         // Inside EXEC the client holds keys, so waiting for all writes would deadlock.

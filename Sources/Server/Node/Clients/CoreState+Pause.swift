@@ -5,6 +5,11 @@ import Reactor
 import Service
 
 extension CoreState {
+    /// The time by which a pause ends. It is never set back, or a pause of milliseconds could last for an hour.
+    var pauseTime: UnixMillis {
+        UnixMillis(rawValue: clock.present.rawValue + background.clock.setBackMillis)
+    }
+
     /// Whether a pause can hold a client's command. CLIENT never waits: it ends the pause.
     func isPausable(_ index: ConnectionIndex, _ command: CommandID) -> Bool {
         command != .client && connections[index].flags.isDisjoint(with: [.executing, .replicationLink])
@@ -67,7 +72,7 @@ extension CoreState {
     }
 
     mutating func runPauseFeature() {
-        if pause.isRequested, now >= pause.until { endPause() }
+        if pause.isRequested, pauseTime >= pause.until { endPause() }
         if pause.isForTransaction { advanceNodeChange() }
     }
 

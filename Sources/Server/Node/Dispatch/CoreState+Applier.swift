@@ -208,11 +208,13 @@ extension CoreState {
             guard let share = ordering.split.part(of: id) else {
                 preconditionFailure("a core has keys of its records")
             }
-            shares.append(
-                call, part: share, of: ordering.split, step: Int(profile.keys.step),
-                hash: share == 0 ? call.hash : shard.hash(arguments[ordering.split.firstKeyIndex(of: share)]),
-                from: share == 0 ? asker : .share(applier, number: -1, command: -1, isFirst: false),
-                version: .v2)
+            var request = HopRequest(call, of: asker, version: .v2)
+            if share > 0 {
+                request.asker = .share(applier, number: -1, command: -1, isFirst: false)
+                request.hash = shard.hash(arguments[ordering.split.firstKeyIndex(of: share)])
+            }
+            ordering.split.copy(
+                part: share, of: arguments, step: Int(profile.keys.step), as: request, to: &shares.requests)
             ordering.split.trim()
         }
     }

@@ -27,7 +27,7 @@ extension CoreState {
         if flags.contains(.restricted), !isPermitted(index, command, arguments) { return nil }
         var servingCore: CoreID?
         if cluster.isOn {
-            servingCore = plainOwner(index, command, profile, arguments)
+            servingCore = plainOwner(index, command, profile, arguments, known: request.slot)
             if servingCore == nil { return nil }
         }
         if profile.flags.contains(.write), !connections[index].order.isEmpty { requestFence() }
@@ -35,7 +35,8 @@ extension CoreState {
             command, arguments, hash: request.hash, database: connections[index].database, now: now,
             lateMillis: clock.time.lateMillis,
             flags: tuning.callFlags, stringLengthMax: tuning.parserLimits.maxBulkLength,
-            databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory)
+            databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory,
+            slot: request.slot)
         return routeByKey(index, call, profile, knownOwner: servingCore)
     }
 
@@ -67,7 +68,9 @@ extension CoreState {
         guard profile.accepts(argumentCount: arguments.count) else {
             return rejectCount(index, command)
         }
-        if cluster.isOn, let progress = checkSlot(index, command, profile, arguments) { return progress }
+        if cluster.isOn, let progress = checkSlot(index, command, profile, arguments, known: request.slot) {
+            return progress
+        }
         if let progress = admit(index, command, profile, arguments) { return progress }
         if conditions.contains(.synchronous), profile.flags.contains(.write),
             let progress = holdReplyForReplicas(index, for: command)
@@ -82,7 +85,7 @@ extension CoreState {
             ])
                 ? tuning.callFlags : callFlags(index),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
-            random: statistics.chance, maxMemory: tuning.maxMemory)
+            random: statistics.chance, maxMemory: tuning.maxMemory, slot: request.slot)
         let progress =
             if command == .leaseGet || connections[index].flags.contains(.tracking)
                 || caching.stampedePrefixes.isOn && caching.protects(command, arguments)
@@ -134,7 +137,9 @@ extension CoreState {
         // Behind a subcommand (OBJECT), whose number of arguments the profile does not know.
         if profile.keys.first > 1, refusesSubcommand(index, call) { return .goOn }
         if coreCount > 1, Int(profile.keys.first) < call.arguments.count {
-            let owner = knownOwner ?? owner(of: call.arguments[Int(profile.keys.first)])
+            let owner =
+                knownOwner
+                ?? owner(of: call.knownSlot ?? Slot.of(key: call.arguments[Int(profile.keys.first)]))
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
             if owner != id || connections[index].flags.contains(.inWave) {
                 return hop(index, call, to: owner)
@@ -214,9 +219,9 @@ extension CoreState {
         if owner != id { statistics.counters.hops &+= 1 }
         let account = replyAccount(index)
         let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
-        outbox.request(call, of: asker, version: connections[index].reply.version, in: lane)
-        if caching.tracksHop { outbox.changeLast(in: lane) { $0.isTracked = true } }
-        if needsMemory(index, call) { outbox.changeLast(in: lane) { $0.needsMemory = true } }
+        var request = HopRequest(call, of: asker, version: connections[index].reply.version)
+        (request.isTracked, request.needsMemory) = (caching.tracksHop, needsMemory(index, call))
+        outbox.append(request, call, in: lane)
         outbox.chargeLast(in: lane, to: account)
     }
 

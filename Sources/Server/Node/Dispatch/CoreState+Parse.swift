@@ -55,7 +55,7 @@ extension CoreState {
         append(index, form, 0, batch.ranges.count - inlineRanges.count, &batch)
     }
 
-    /// Looks the command up, hashes the first key and starts to fetch its bucket.
+    /// Looks the command up, and finds the hash and the slot of its first key. Starts to fetch the bucket of a key of this core.
     @inline(__always)
     private mutating func append(
         _ index: ConnectionIndex, _ bytes: RawSpan, _ base: Int, _ firstRange: Int,
@@ -63,20 +63,26 @@ extension CoreState {
     ) {
         let count = batch.ranges.count - firstRange
         let command = count > 0 ? commands.find(batch.argument(firstRange, in: bytes)) : nil
-        var hash = KeyHash.none
+        var (hash, slot, isLocal) = (KeyHash.none, Slot?.none, false)
         if let command {
             let first = Int(commands.profile(of: command).keys.first)
             if first > 0, first < count {
-                hash = shard.hash(batch.argument(firstRange + first, in: bytes))
-                shard.prefetchBucket(hash, in: connections[index].database)
+                let key = batch.argument(firstRange + first, in: bytes)
+                (hash, isLocal) = (shard.hash(key), true)
+                if coreCount > 1 {
+                    let found = Slot.of(key: key)
+                    (slot, isLocal) = (found, owner(of: found) == id)
+                }
+                if isLocal { shard.prefetchBucket(hash, in: connections[index].database) }
             }
         }
-        batch.requests.append(
-            PendingRequest(
-                connection: index, base: UInt32(truncatingIfNeeded: base),
-                length: UInt32(truncatingIfNeeded: bytes.byteCount),
-                firstRange: UInt32(truncatingIfNeeded: firstRange),
-                rangeCount: UInt32(truncatingIfNeeded: count), command: command, hash: hash))
+        var request = PendingRequest(
+            connection: index, base: UInt32(truncatingIfNeeded: base),
+            length: UInt32(truncatingIfNeeded: bytes.byteCount),
+            firstRange: UInt32(truncatingIfNeeded: firstRange),
+            rangeCount: UInt32(truncatingIfNeeded: count), command: command, hash: hash)
+        (request.slot, request.isLocal) = (slot, isLocal)
+        batch.requests.append(request)
     }
 }
 
@@ -103,13 +109,13 @@ extension CoreState {
 
     @inline(__always)
     private func prefetchEntry(of request: PendingRequest) {
-        guard request.hash != .none else { return }
+        guard request.isLocal else { return }
         shard.prefetchEntry(request.hash, in: connections[request.connection].database)
     }
 
     @inline(__always)
     private func prefetchValue(of request: PendingRequest) {
-        guard request.hash != .none else { return }
+        guard request.isLocal else { return }
         shard.prefetchValue(request.hash, in: connections[request.connection].database)
     }
 }

@@ -117,11 +117,7 @@ extension CoreState {
     }
 
     private static func denies(_ user: User, _ queued: borrowing HopBatch.Body) -> Bool {
-        for request in queued.requests where user.check(request.command, queued.arguments(of: request)) != nil
-        {
-            return true
-        }
-        return false
+        queued.requests.contains { user.check($0.command, queued.arguments(of: $0)) != nil }
     }
 
     /// Adds to the ACL log.

@@ -60,7 +60,8 @@ extension CoreState {
 
     func division(of call: borrowing Call, _ profile: CommandProfile) -> Division {
         Division(
-            call.command, call.arguments, profile, coreCount: coreCount, stripeWidth: cluster.stripeWidth)
+            call.command, call.arguments, profile, coreCount: coreCount, stripeWidth: cluster.stripeWidth,
+            firstSlot: call.knownSlot)
     }
 
     /// Sends a command on in a wave or a step: because its keys have several owners, or because of what it depends on.
@@ -96,9 +97,10 @@ extension CoreState {
         if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
             return ordering.split.assignShards(coreCount: coreCount)
         }
-        let (count, width) = (coreCount, cluster.stripeWidth)
+        let (count, width, first) = (coreCount, cluster.stripeWidth, Int(profile.keys.first))
         ordering.split.assign(call.command.keyIndices(in: call.arguments, profile), coreCount: count) {
-            Slot.of(key: call.arguments[$0]).owner(amongCores: count, stripeWidth: width)
+            let known = $0 == first ? call.knownSlot : nil
+            return (known ?? Slot.of(key: call.arguments[$0])).owner(amongCores: count, stripeWidth: width)
         }
     }
 

@@ -21,10 +21,12 @@ extension CoreState {
     /// Refuses or postpones a request; or returns nil and sets `cluster.target`.
     @inline(__always)
     mutating func checkSlot(
-        _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+        _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile,
+        _ arguments: Arguments,
+        known: Slot? = nil
     ) -> Progress? {
         guard profile.hasOneFixedKey else { return checkKeys(connection, command, profile, arguments) }
-        let slot = Slot.of(key: arguments[1])
+        let slot = known ?? Slot.of(key: arguments[1])
         guard isServed(slot, connection, profile) else {
             return checkRoute(connection, slot, command, profile)
         }
@@ -35,12 +37,14 @@ extension CoreState {
     /// For `executePlain`: the core of a request's only key. Nil unless this node serves the slot, and the request brings no copy.
     @inline(never)
     func plainOwner(
-        _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+        _ connection: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile,
+        _ arguments: Arguments,
+        known: Slot?
     ) -> CoreID? {
         guard profile.hasOneFixedKey, command != .restorePiece, !isCopy(connection, command) else {
             return nil
         }
-        let slot = Slot.of(key: arguments[1])
+        let slot = known ?? Slot.of(key: arguments[1])
         return !isServed(slot, connection, profile) ? nil : coreCount == 1 ? id : owner(of: slot)
     }
 
@@ -254,12 +258,16 @@ extension CoreState {
 
     private func neededKeys(of queued: borrowing HopBatch.Body) -> NeededKeys {
         var keys = NeededKeys()
-        for request in queued.requests { note(request.command, queued.arguments(of: request), in: &keys) }
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
+            note(request.command, queued.arguments(of: request), in: &keys)
+        }
         return keys
     }
 
     private func forEachKey(of queued: borrowing HopBatch.Body, _ body: (RawSpan) -> Void) {
-        for request in queued.requests {
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
             let arguments = queued.arguments(of: request)
             for index in routedKeys(request.command, arguments) { body(arguments[index]) }
         }

@@ -1,4 +1,3 @@
-import BasicContainers
 import Buffers
 import Commands
 import Hooks
@@ -16,11 +15,11 @@ struct RequestBatch: ~Copyable {
     /// Ranges after which they are cleared: as many as lie in 4 KiB.
     private static let rangesMax = 512
 
-    var requests = UniqueArray<PendingRequest>()
+    var requests = ReusedList<PendingRequest>()
     /// Those of earlier batches may lie before them: clearing an array costs a call, and a turn of one request would
     /// clear two numbers.
     var ranges: [ArgumentRange] = []
-    var sources = UniqueArray<BatchSource>()
+    var sources = ReusedList<BatchSource>()
 
     init() {
         requests.reserveCapacity(Self.requestsMax + 1)
@@ -69,13 +68,13 @@ struct RequestBatch: ~Copyable {
 
     /// Forgets the requests, keeps the sources.
     mutating func removeAllRequests() {
-        requests.removeAll(keepingCapacity: true)
+        requests.removeAll()
         clearRanges()
     }
 
     mutating func removeAll() {
         removeAllRequests()
-        sources.removeAll(keepingCapacity: true)
+        sources.removeAll()
     }
 
     /// Once there are many. All the memory of a request that had very many goes.

@@ -187,9 +187,11 @@ extension Core where Ring: ~Copyable {
             if state.keepExclusiveStep() { return }
             state.endExclusiveStep()
             state.publishMail()
-            for core in state.outbox.posted
-            where state.exclusive.hasWaiting || state.lending.loans[core]?.needsOwner != false {
-                wakeIfAsleep(core)
+            for place in state.outbox.posted.indices {
+                let core = state.outbox.posted[place]
+                if state.exclusive.hasWaiting || state.lending.loans[core]?.needsOwner != false {
+                    wakeIfAsleep(core)
+                }
             }
         }
         state.exclusive.stopKeeping()

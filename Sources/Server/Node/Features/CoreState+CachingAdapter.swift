@@ -165,7 +165,7 @@ extension CoreState {
         }
 
         let batch = singleBatch(call, of: index)
-        batch.body.loans.areAllowed = true
+        batch.body.mayLend = true
         let deadline = instant.advanced(byMillis: millis)
         caching.beginLeaseWait(of: client, request: batch, for: call.leaseName, owner: owner, until: deadline)
         performCachingActions()
@@ -231,7 +231,7 @@ extension CoreState {
     private mutating func answerBusy(_ batch: HopBatch) {
         batch.body.replies.version = batch.body.requests[0].version
         Leases.writeBusy(to: &batch.body.replies)
-        batch.body.replyEnds.append(batch.body.replies.buffer.count)
+        batch.body.endReply()
         outbox.post(.replies(batch), to: batch.origin)
     }
 
@@ -379,7 +379,8 @@ extension CoreState {
     }
 
     private func revokeCopies(writtenBy queued: borrowing HopBatch.Body) {
-        for request in queued.requests {
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
             revokeCopies(writtenBy: request.command, queued.arguments(of: request))
         }
     }

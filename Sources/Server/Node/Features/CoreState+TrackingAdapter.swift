@@ -66,12 +66,6 @@ extension CoreState {
         if !caching.actions.isEmpty { performCachingActions() }
     }
 
-    /// An MSET on several cores is answered before its keyspace events are made, but its invalidations must not come that late.
-    mutating func reportPairs(of call: borrowing Call) {
-        guard shard.observation.isActive else { return }
-        for index in call.keyIndices { shard.noteChange(of: call.arguments[index], in: call.database.number) }
-    }
-
     /// For NOLOOP: the writes until `endAttribution` are this client's.
     @inline(__always)
     mutating func attributeWrites(to socket: SocketID, on core: CoreID) {
@@ -80,7 +74,7 @@ extension CoreState {
 
     @inline(__always)
     mutating func attribute(_ request: HopRequest, _ call: borrowing Call, of core: CoreID) {
-        guard shard.observation.isActive else { return }
+        guard shard.observation.isActive, !request.isAttributed else { return }
         switch request.asker {
         case .connection(let socket, _), .share(let socket, _, _, _): attributeWrites(to: socket, on: core)
         default: return

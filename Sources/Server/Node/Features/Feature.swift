@@ -123,7 +123,7 @@ extension CoreState {
         case .regions: regionsFeatureDeadline()
         case .migration: migrationFeatureDeadline()
         case .snapshots: snapshotsFeatureDeadline()
-        case .pause: isInUse(.pause) ? instant.advanced(byMillis: pause.remaining(at: now)) : nil
+        case .pause: isInUse(.pause) ? instant.advanced(byMillis: pause.remaining(at: pauseTime)) : nil
         case .blocking: waitersDeadline
         case .replication: replicationFeatureDeadline()
         case .caching: cachingFeatureDeadline()

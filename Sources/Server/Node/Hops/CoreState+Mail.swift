@@ -30,7 +30,7 @@ extension CoreState {
     mutating func drainOlderMail() {
         guard office.takeInMail() else { return }
         office.orderMail()
-        while office.hasDue, let message = office.takeDue() {
+        while office.hasDue, let message = office.takeDue(&outbox.spare) {
             open(message)
             followTime(to: Cycles.now())
         }
@@ -66,7 +66,7 @@ extension CoreState {
     /// Handles one sender's mail. Returns false if the time slice has ended.
     private mutating func drainMail(of sender: CoreID) -> Bool {
         servedBytes = 0
-        while servedBytes < Self.servedBytesMax, let message = office.take(from: sender) {
+        while servedBytes < Self.servedBytesMax, let message = office.take(from: sender, &outbox.spare) {
             open(message)
             let cycles = Cycles.now()
             followTime(to: cycles)
@@ -81,19 +81,14 @@ extension CoreState {
     /// Handles the mail that this core has sent to itself, including any that this produces.
     mutating func deliverToSelf() {
         while outbox.hasMail(for: id) {
-            var messages: [Message] = []
-            swap(&messages, &outbox.spare)
-            outbox.takeOwn(into: &messages)
-            for message in messages { receive(message) }
-            messages.removeAll(keepingCapacity: messages.capacity <= HopBatch.requestsMax)
-            swap(&messages, &outbox.spare)
+            var mail = outbox.takeOwn()
+            while let message = mail.open(&outbox.spare) { receive(message) }
         }
-        outbox.forgetSelf()
     }
 
     /// Handles a message from the inbox. A wave runs at its fence's time, and nothing ahead of it may expire a key that was alive then.
     @inline(__always)
-    private mutating func open(_ message: Message) {
+    private mutating func open(_ message: consuming Message) {
         // The sender may have seen the node become ready before this core has, and its message may be a write.
         if awaitsStart { beginStartIfPrepared() }
         let wave = office.dueWaveMillis
@@ -103,8 +98,8 @@ extension CoreState {
         office.noteGate(hasWaiting: ordering.locks.hasWaitingAtGate)
     }
 
-    private mutating func receive(_ message: Message) {
-        switch message {
+    private mutating func receive(_ message: consuming Message) {
+        switch consume message {
         case .requests(let batch): serve(batch)
         case .replies(let batch): deliver(batch)
         case .step(let message, let step): receive(message, of: step)
@@ -123,63 +118,96 @@ extension CoreState {
         let stopped = batch.timeOfHolders.map { clock.stop(at: $0) }
         deliverAll(batch.body)
         if let stopped { clock.resume(stopped) }
-        if batch.body.isAdopting { recycle(carried: exchange(&batch.body.bytes, with: ByteBuffer())) }
+        if batch.body.isAdopting { recycle(carried: batch.body.requests.takeOutside()) }
         outbox.recycle(batch)
     }
 
     private mutating func deliverAll(_ body: borrowing HopBatch.Body) {
-        precondition(body.replyEnds.count == body.requests.count, "a batch has a reply to each request")
-        let bytes = body.replies.buffer.count + body.loans.byteCount
-        hopReplyBytes += (bytes / max(1, body.requests.count) - hopReplyBytes) / 4
+        let count = body.requests.count
+        precondition(body.answeredCount == count, "a batch has a reply to each request")
+        let bytes = body.replies.buffer.count &+ body.lentBytes
+        hopReplyBytes &+= ((count > 1 ? bytes / count : bytes) &- hopReplyBytes) / 4
         body.releaseCharges()
-        let firstAnswer = body.wave >= 0 && body.hasShares ? ordering.waves[body.wave].receive(body) : nil
-        defer { if firstAnswer != nil { recycleIfAnswered(wave: body.wave) } }
-        for index in body.requests.indices {
+        // If all of its shares have been set aside, their wave may be over by now.
+        var (index, hasShares) = (0, false)
+        while index < count {
             switch body.requests[index].asker {
-            case .nobody: continue
+            case .nobody: break
             case .share(_, let share, _, _):
-                guard let firstAnswer,
-                    let request = ordering.waves[body.wave].take(Int(share), at: index, of: body, firstAnswer)
-                else { continue }
-                answer(request: request, of: body.wave)
-            case .connection(let socket, let ticket):
-                if feedsAOF,
-                    body.requests[index].writes
-                        || commands.profile(of: body.requests[index].command).flags.contains(.write)
-                {
-                    noteWrite(of: socket)
+                if !hasShares, body.hasSlowCommands { ordering.waves[body.wave].noteSlowCommands(of: body) }
+                hasShares = true
+                if let request = ordering.waves[body.wave].take(Int(share), at: index, of: body) {
+                    answer(request: request, of: body.wave)
                 }
-                if body.loans.byteCount > 0, let lent = body.loans[index] {
-                    let isPlainGet = ![.mget, .mcread, .exec].contains(body.requests[index].command)
-                    fulfil(
-                        socket, ticket: ticket, with: body.reply(index), lent: lent, isPlainGet: isPlainGet)
-                } else if !body.requests[index].flags.contains(.mayBlock) {
-                    fulfil(socket, ticket: ticket, with: body.reply(index))
-                } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {
-                    let wait = body.waits.first { $0.request == index }?.wait
-                    fulfil(socket, ticket: ticket, with: body.reply(index), or: wait)
-                }
-            case .watching(let socket, let ticket):
-                if let place = body.requests[index].attachment,
-                    case .watch(let watch, _) = body.attachments[Int(place)]
-                {
-                    watch.isAwaited = false
-                }
-                fulfil(socket, ticket: ticket, with: RawSpan())
-            case .waitingRead(let socket, let number):
-                let isAwaited = caching.receiveRepeat(body.reply(index), number, of: socket, at: instant)
-                if isAwaited { settleReplies(socket.index) }
-            case .scanning(let socket, let ticket, let shard, _, _):
-                scanned(socket, ticket: ticket, shard: shard, index, of: body)
-            case .drawing(let socket, let ticket, let next, let empty, _):
-                let request = body.requests[index]
-                drawn(socket, ticket: ticket, next: next, empty: empty, request, body.reply(index))
+            case .connection(let socket, _) where !body.hasLoans && takesRepliesAtOnce(socket):
+                let end = deliverRun(from: index, of: body, to: socket)
+                if end > index { index = end &- 1 } else { deliverOne(index, of: body) }
+            default: deliverOne(index, of: body)
             }
+            index &+= 1
+        }
+        if hasShares { recycleIfAnswered(wave: body.wave) }
+    }
+
+    /// Whether `fulfil` has nothing to do for a connection but to put a reply in its place.
+    @inline(__always)
+    private func takesRepliesAtOnce(_ socket: SocketID) -> Bool {
+        isCurrent(socket) && connections[socket.index].wait != .firstAttempt
+            && connections[socket.index].flags.isDisjoint(with: [.tracking, .closing, .hasWaitingReads])
+    }
+
+    /// Delivers the ordinary replies that follow each other for one connection, and looks at the connection once for all of them.
+    /// Returns where they end.
+    @inline(__always)
+    private mutating func deliverRun(from first: Int, of body: borrowing HopBatch.Body, to client: SocketID)
+        -> Int
+    {
+        var index = first
+        while index < body.requests.count, case .connection(client, let ticket) = body.requests[index].asker,
+            !body.requests[index].flags.contains(.mayBlock)
+        {
+            if index == first { lendBuffer(client.index) }
+            if feedsAOF { noteIfWrite(body.requests[index], of: client) }
+            connections[client.index].fulfil(ticket, with: body.reply(index))
+            index &+= 1
+        }
+        if index > first { settleReplies(client.index) }
+        return index
+    }
+
+    @inline(__always)
+    private mutating func noteIfWrite(_ request: HopRequest, of client: SocketID) {
+        if request.writes || commands.profile(of: request.command).flags.contains(.write) {
+            noteWrite(of: client)
         }
     }
-}
 
-extension HopBatch.Body {
-    /// False if all of its shares have been set aside. Their wave may be over by the time that this batch is back.
-    fileprivate var hasShares: Bool { requests.contains { $0.asker.isShare } }
+    /// Any reply but that to a share.
+    @inline(never)
+    private mutating func deliverOne(_ index: Int, of body: borrowing HopBatch.Body) {
+        let request = body.requests[index]
+        switch request.asker {
+        case .nobody, .share: break
+        case .connection(let socket, let ticket):
+            if feedsAOF { noteIfWrite(request, of: socket) }
+            if body.hasLoans, let lent = body.loans(at: index) {
+                let isPlainGet = ![.mget, .mcread, .exec].contains(request.command)
+                fulfil(socket, ticket: ticket, with: body.reply(index), lent: lent, isPlainGet: isPlainGet)
+            } else if !request.flags.contains(.mayBlock) {
+                fulfil(socket, ticket: ticket, with: body.reply(index))
+            } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {
+                fulfil(socket, ticket: ticket, with: body.reply(index), or: body.wait(at: index))
+            }
+        case .watching(let socket, let ticket):
+            if case .watch(let watch, _) = body.attachment(of: request) { watch.isAwaited = false }
+            fulfil(socket, ticket: ticket, with: RawSpan())
+        case .waitingRead(let socket, let number):
+            let isAwaited = caching.receiveRepeat(body.reply(index), number, of: socket, at: instant)
+            if isAwaited { settleReplies(socket.index) }
+        case .scanning(let socket, let ticket, let shard, _, _):
+            scanned(socket, ticket: ticket, shard: shard, index, of: body)
+        case .drawing(let socket, let ticket, let next, let empty, _):
+            drawn(socket, ticket: ticket, next: next, empty: empty, request, body.reply(index))
+        }
+    }
 }

@@ -47,7 +47,7 @@ extension CoreState {
         listLockKeys(of: watched, to: &list)
         for index in requests {
             let request = body.requests[index]
-            if let place = request.attachment, case .exec(_, let watched) = body.attachments[Int(place)] {
+            if case .exec(_, let watched) = body.attachment(of: request) {
                 listLockKeys(of: watched, to: &list)
             } else if commands.profile(of: request.command).route == .firstKey || request.command == .memory {
                 list.append(.init(hash: request.hash.rawValue))
@@ -95,10 +95,10 @@ extension CoreState {
         // It has been refused meanwhile.
         guard !batch.body.isEmpty else { return }
         followTime(to: Cycles.now())
-        let stopped = (batch.waveTime ?? ordering.holds.timeOfWave(since: batch.mark)).map {
+        let stopped = (batch.waveTime.take() ?? ordering.holds.timeOfWave(since: batch.mark)).map {
             clock.stop(at: $0)
         }
-        batch.body.loans.areAllowed = true
+        batch.body.mayLend = true
         serveAll(&batch.body, of: batch.origin, mayWait: false)
         ordering.holds.end(batch.timeHold.take())
         if let stopped {
@@ -115,7 +115,7 @@ extension CoreState {
     ) {
         for index in body.requests.indices {
             if !body.requests[index].isServedApart { refuse(at: index, &body, write) }
-            body.replyEnds.append(body.replies.buffer.count)
+            body.endReply()
         }
     }
 
@@ -132,9 +132,7 @@ extension CoreState {
         body.replies.buffer.append(reply.buffer.bytes)
         body.requests[index].isRefused = true
         for queued in body.group(at: index).dropFirst() { body.requests[queued].asker = .nobody }
-        if let place = body.requests[index].attachment,
-            case .exec(_, let watched) = body.attachments[Int(place)]
-        {
+        if case .exec(_, let watched) = body.attachment(of: body.requests[index]) {
             // Checking the watches also removes them.
             _ = hasChanged(watched)
         }
@@ -239,7 +237,9 @@ extension CoreState {
             return false
         // The write cannot wait. It may run if it stores no more than its request, whose bytes are in memory already.
         case .later:
-            guard body.requests[group].contains(where: \.command.mayOutgrowRequest) else { return true }
+            guard body.requests.contains(in: group, where: \.command.mayOutgrowRequest) else {
+                return true
+            }
         case .groupIsFull(let group): error = memory.groups.refusalOfFull(group)
         case .lacksMemory: break
         }

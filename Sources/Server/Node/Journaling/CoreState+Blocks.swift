@@ -107,16 +107,15 @@ extension CoreState {
     mutating func publishBlock(of step: Step) {
         guard step.hasBlock else { return }
         let isDone = step.stage.outcome == .done
-        if case .split(let command) = step.work, isDone, step.parts.contains(where: \.needsVerbatimRecord) {
-            let request = step.request
-            journaling.spare.repeatCall(
-                Call(command.id, request.arguments, hash: .none, database: command.database, now: step.now))
+        // With a region's stamps and its transaction's other commands, a wave's only command is one block.
+        if case .wave(let wave) = step.work, isDone, wave.command != nil {
+            repeatCommands(of: wave, step)
             moveSpare(to: step)
         }
         guard step.parent == nil else { return }
         publishEffects()
         if step.block.publish(to: node.journal, for: step.audience) { noteLastWrite() }
-        if case .wave(let wave) = step.work, isDone { record(wave, of: step) }
+        if case .wave(let wave) = step.work, isDone, wave.command == nil { record(wave, of: step) }
         if step.audience.contains(.aof) { journaling.mustWakeAOF = true }
     }
 }

@@ -33,7 +33,8 @@ extension CoreState {
             !isDropped
         else { return }
         let request = RequestCopy(bytes: Array("FLUSHDB".utf8), ranges: [ArgumentRange(offset: 0, length: 7)])
-        let command = StepCommand(.flushdb, commands.profile(of: .flushdb), in: DatabaseIndex(number: 0))
-        launch(Step(.split(command), of: request, parts: allShards, isWrite: true, origin: id, at: now))
+        let call = Call(
+            .flushdb, request.arguments, hash: .none, database: DatabaseIndex(number: 0), now: now)
+        launch(makeStep(dividing: call, commands.profile(of: .flushdb), for: (.none, 0, .v2), account: nil))
     }
 }

@@ -159,7 +159,7 @@ extension Step {
     /// Those who wait for its replies, on its origin.
     fileprivate var clients: [SocketID] {
         switch work {
-        case .wave(let wave): wave.clients
+        case .wave(let wave) where wave.command == nil: wave.clients
         case .relay(let relay): relay.askers.map(\.client)
         default: [client.socket]
         }

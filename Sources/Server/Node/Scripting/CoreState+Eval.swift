@@ -111,7 +111,8 @@ extension CoreState {
     {
         let functions = scripting.code.currentFunctions()
         var (ofScripts, all, keys) = (ShardSet(id), ShardSet(id), [Locks.Key]?.some([]))
-        for request in commands.requests where coreCount > 1 {
+        for place in commands.requests.indices where coreCount > 1 {
+            let request = commands.requests[place]
             let (command, arguments) = (request.command, commands.arguments(of: request))
             let reach =
                 command.runsScript
@@ -183,7 +184,8 @@ extension CoreState {
     /// What a transaction's scripts need: `write` if one may write, `denyOOM` if one cannot start on a full node.
     mutating func needs(ofScriptsIn requests: borrowing HopBatch.Body) -> CommandFlags {
         var needs: CommandFlags = []
-        for request in requests.requests {
+        for place in requests.requests.indices {
+            let request = requests.requests[place]
             needs.formUnion(scripting.code.needs(of: request.command, requests.arguments(of: request)))
         }
         return needs

@@ -51,7 +51,10 @@ extension CoreState {
         let spent =
             asker.isWholeCall
             ? statistics.noteCall(index, tracksLatency: tuning.tracksLatency) : statistics.notePart(index)
-        if reply.buffer.count > start, reply.buffer.bytes.byte(at: start) == UInt8(ascii: "-") {
+        // A command for every shard gets the same error on each.
+        if reply.buffer.count > start, reply.buffer.bytes.byte(at: start) == UInt8(ascii: "-"),
+            !asker.isShare || asker.isWholeCall || !commands.profile(of: call.command).isForEveryShard
+        {
             statistics.byCommand[Int(index.rawValue)].failed &+= 1
             statistics.noteError(reply: reply.buffer.bytes.from(start))
         }

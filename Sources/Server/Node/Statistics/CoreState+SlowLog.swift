@@ -45,7 +45,7 @@ extension CoreState {
         noteLatency(cycles, request.command)
         guard belongsInSlowLog(cycles, request.command), !request.asker.isInSlowLog else { return }
         if case .share(_, _, let command, _) = request.asker {
-            if command >= 0 { body.slowCommands.append((command, max(1, cycles))) }
+            if command >= 0 { body.noteSlow(command: command, cycles: max(1, cycles)) }
             return
         }
         body.requests[index].asker.isInSlowLog = true

@@ -1,3 +1,4 @@
+import Buffers
 import Commands
 import Hooks
 import Keyspace
@@ -32,28 +33,35 @@ extension CoreState {
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
         _ verdict: Dependencies.Verdict
     ) {
-        let (account, command, version) = (
-            replyAccount(index), StepCommand(call, profile), connections[index].reply.version
+        let account = replyAccount(index)
+        let client = (
+            connections[index].socket, awaitPlace(index, for: call), connections[index].reply.version
         )
-        let (parts, ticket) = (parts(of: call, profile), awaitPlace(index, for: call))
-        let work: Work =
+        let step =
             profile.route == .multiKey
-            ? .planned(command, Planning(Plan(call, version: version, isAlone: parts.count == 1)))
-            : .split(command)
-        let step = Step(
-            work, of: RequestCopy(call.arguments), flags: call.flags, parts: parts,
-            isWrite: profile.flags.contains(.write), origin: id, at: call.now,
-            answering: (connections[index].socket, ticket, version))
+            ? makeStep(planning: call, profile, for: client, account: account)
+            : makeStep(dividing: call, profile, for: client, account: account)
         (step.time, step.needsMemory) = (call.time, mayOutgrowLimit(index, call))
         if call.flags.contains(.holdsKeys) { step.parent = connections[index].hold?.step }
-        if account != nil {
-            for part in parts { part.charge(to: account) }
-        } else if step.parent == nil {
-            ordering.keepRecent(step)
-        }
+        if account == nil, step.parent == nil { ordering.keepRecent(step) }
         if hasShards(index, for: call, profile) { return runOnLoans(step) }
-        withKeys(of: call) { $0.noteStep(of: index, on: $1, ticket: ticket) }
-        if verdict == .now, parts[0].keyIndices != nil { send(step) } else { launch(step) }
+        withKeys(of: call) { $0.noteStep(of: index, on: $1, ticket: client.1) }
+        let needsAllKeys = profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
+        if verdict == .now, !needsAllKeys { send(step) } else { launch(step) }
+    }
+
+    private mutating func makeStep(
+        planning call: borrowing Call, _ profile: CommandProfile, for client: Step.Client,
+        account: OutputAccount?
+    ) -> Step {
+        let parts = parts(of: call, profile)
+        if account != nil { for part in parts { part.charge(to: account) } }
+        let planning = Planning(Plan(call, version: client.version, isAlone: parts.count == 1))
+        return Step(
+            .planned(StepCommand(call, profile), planning), of: RequestCopy(call.arguments),
+            flags: call.flags,
+            parts: parts, isWrite: profile.flags.contains(.write), origin: id, at: call.now, answering: client
+        )
     }
 
     /// Adds a command to the open `RelayBatch`, or returns false.

@@ -13,7 +13,6 @@ extension CoreState {
         beginCollecting(for: part)
         defer { endCollecting(for: step) }
         switch step.work {
-        case .split(let command): return run(round, part, command, of: step)
         case .planned(let command, let planning): return run(round, part, command, planning, of: step)
         case .wave(let wave): return run(round, part, wave, of: step)
         case .round: applyShares(of: part)
@@ -33,108 +32,12 @@ extension CoreState {
     }
 
     @_lifetime(copy arguments)
-    func call(
-        _ command: StepCommand, _ arguments: Arguments, hash: KeyHash = .none, of step: Step,
-        at time: UnixMillis? = nil
-    ) -> Call {
-        let time = time.map(step.time.moved) ?? step.time
-        return Call(
-            command.id, arguments, hash: hash, database: command.database, now: time.now,
-            lateMillis: time.lateMillis,
-            flags: step.flags,
+    func call(_ command: StepCommand, _ arguments: Arguments, of step: Step) -> Call {
+        Call(
+            command.id, arguments, hash: .none, database: command.database, now: step.now,
+            lateMillis: step.time.lateMillis, flags: step.flags,
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             maxMemory: tuning.maxMemory)
-    }
-
-    // MARK: Split commands
-
-    private mutating func run(_ round: Round, _ part: Part, _ command: StepCommand, of step: Step)
-        -> Outcome
-    {
-        switch round {
-        case .first where storesFirst(command, step): return storeForNow(part, command, of: step)
-        case .first where step.isWrite && !step.isDoneInFirstRound, .apply where !step.isWrite: break
-        case .first, .read, .apply: execute(part, command, of: step)
-        case .undo:
-            guard !part.replaced.isEmpty else { break }
-            withShare(part, command, of: step) { state, mine in
-                MultiKey.takeBackPairs(exchange(&part.replaced, with: []), of: mine, on: &state.shard)
-            }
-            part.announced = []
-        case .store: preconditionFailure("only a planned command stores in a round of its own")
-        }
-        return .done
-    }
-
-    /// Lends `body` the command with this shard's keys alone.
-    @inline(__always)
-    private mutating func withShare<Result>(
-        _ part: Part, _ command: StepCommand, of step: Step,
-        _ body: (inout CoreState, borrowing Call) -> Result
-    ) -> Result {
-        let request = step.request
-        var ranges = ordering.borrowRanges(of: part, in: request, keyStride: command.keyStride)
-        defer { ordering.giveBack(&ranges) }
-        let arguments = Arguments(bytes: request.bytes.span.raw, ranges: ranges.span)
-        let hash = part.keyIndices == nil ? .none : shard.hash(arguments[1])
-        let mine = call(command, arguments, hash: hash, of: step, at: step.now(of: part))
-        return body(&self, mine)
-    }
-
-    /// An MSET on several shards stores its values in the first round, so that they can be taken back.
-    private func storesFirst(_ command: StepCommand, _ step: Step) -> Bool {
-        command.id == .mset && step.parts.count > 1 && tuning.ordersMultiShardCalls
-    }
-
-    private mutating func storeForNow(_ part: Part, _ command: StepCommand, of step: Step) -> Outcome {
-        withShare(part, command, of: step) { state, mine in
-            guard MultiKey.storePairsForNow(mine, on: &state.shard, appendingTo: &part.replaced) else {
-                return .noRoom
-            }
-            state.reportPairs(of: mine)
-            if state.shard.eventClasses.rawValue != 0 {
-                part.announced.append((RequestCopy(mine.arguments), mine.database))
-            }
-            part.needsVerbatimRecord = true
-            state.regions.writer?.stampPart(mine, on: &state.shard, effects: &state.effects)
-            return .done
-        }
-    }
-
-    /// All shards had room: what the part's MSETs have stored stays.
-    mutating func keepStores(of part: Part, _ step: Step) {
-        guard !part.replaced.isEmpty else { return }
-        for replaced in exchange(&part.replaced, with: []) { shard.settle(replaced) }
-        guard !part.announced.isEmpty else { return }
-        shard.observation.isMuted = true
-        for (request, database) in exchange(&part.announced, with: []) {
-            let hash = shard.hash(request.arguments[1])
-            shard.notifyWrite(
-                Call(.mset, request.arguments, hash: hash, database: database, now: now, flags: step.flags))
-        }
-        shard.observation.isMuted = false
-    }
-
-    /// Runs the command on this shard's keys alone, as an ordinary request.
-    private mutating func execute(_ part: Part, _ command: StepCommand, of step: Step) {
-        var reply = ordering.borrowWriter(version: step.client.version)
-        defer { ordering.giveBack(&reply) }
-        part.charge?.begin(&reply)
-        let changes = shard.changes
-        withShare(part, command, of: step) { state, mine in
-            guard !state.effects.isOn || !part.audience.isEmpty else {
-                return Executor.execute(mine, on: &state.shard, reply: &reply, effects: &state.effects)
-            }
-            Executor.execute(mine, on: &state.shard, reply: &reply)
-            // The keys that TRIMSLOTS removes are journaled one by one.
-            part.needsVerbatimRecord =
-                step.isWrite && state.shard.changes != changes && command.id != .trimslots
-            state.regions.writer?.stampPart(mine, on: &state.shard, effects: &state.effects)
-        }
-        // One exchange, however many shards take part.
-        if command.id == .swapdb, id != step.origin, shard.changes != changes { shard.joinChanges() }
-        part.charge?.end(&reply, since: 0)
-        part.reply = reply.buffer.bytes.copied()
     }
 
     // MARK: Planned commands
@@ -248,8 +151,6 @@ extension CoreState {
             return refuseMembers(of: relay, with: error)
         case .wave(let wave): return answer(wave, of: step)
         case .round(let round): return conclude(round, step)
-        case .split(let command):
-            if !refuses(command, of: step, &reply) { mergeReplies(of: step, command, into: &reply) }
         case .planned(let command, let planning):
             let moved = step.parts.reduce(0) { $0 + $1.bytesMoved }
             if moved > 0 { node.memory.endMove(of: moved) }
@@ -302,22 +203,5 @@ extension CoreState {
             noteDone(cycles, command, batch.arguments(at: index), reply.byteCount, of: client)
             fulfil(client, ticket: ticket, with: reply, or: batch.wait(at: index))
         }
-    }
-
-    private mutating func mergeReplies(of step: Step, _ command: StepCommand, into reply: inout ReplyWriter) {
-        if storesFirst(command, step) { return reply.ok() }
-        ordering.merge.begin(partCount: step.parts.count)
-        for (number, part) in step.parts.enumerated() {
-            let bytes = exchange(&part.reply, with: [])
-            ordering.merge.add(bytes.span.raw, of: number)
-        }
-        if case .gather = command.route.merge {
-            // Each argument behind the name is a key.
-            ordering.merge.partOfKey += repeatElement(0, count: step.request.ranges.count - 1)
-            for (number, part) in step.parts.enumerated() {
-                for index in part.keyIndices ?? [] { ordering.merge.partOfKey[index - 1] = UInt16(number) }
-            }
-        }
-        ordering.merge.write(command.route.merge, into: &reply)
     }
 }

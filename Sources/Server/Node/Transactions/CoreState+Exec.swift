@@ -50,7 +50,9 @@ extension CoreState {
                 needs.union(transaction.flags).contains(.write) || transaction.pausesAsWrite && pause.isTimed
             if isPausable(index, .exec) { demand.pausesAs = writes ? .write : .readonly }
             if transaction.needsMemory { needs.insert(.denyOOM) }
-            if !needs.isEmpty, isOverMemory { demand.bytesOverLimit = transaction.commands.body.bytes.count }
+            if !needs.isEmpty, isOverMemory {
+                demand.bytesOverLimit = transaction.commands.body.requests.byteCount
+            }
             if transaction.runsScripts { demand.patience = .forAllCores }
         }
         let admission = admit(demand)
@@ -102,7 +104,8 @@ extension CoreState {
     }
 
     private func note(_ requests: borrowing HopBatch.Body, in keys: inout KeyList) {
-        for request in requests.requests {
+        for place in requests.requests.indices {
+            let request = requests.requests[place]
             let arguments = requests.arguments(of: request)
             let indices = request.command.keyIndices(in: arguments)
             for index in indices { keys.append(arguments[index]) }
@@ -202,8 +205,8 @@ extension CoreState {
             silenceIfLeaving(index)
             let next = queued.requests[transaction.executed]
             let request = PendingRequest(
-                connection: index, base: 0, length: next.length, firstRange: 0, rangeCount: next.rangeCount,
-                command: next.command, hash: next.hash)
+                connection: index, base: 0, length: next.length, firstRange: 0,
+                rangeCount: next.argumentCount, command: next.command, hash: next.hash)
             guard execute(request, queued.arguments(of: next)) != .stopBefore else { return false }
             transaction.executed += 1
             if mayYield, transaction.executed % 256 == 0, !slice.takeMore(at: Cycles.now()) { putOff(index) }

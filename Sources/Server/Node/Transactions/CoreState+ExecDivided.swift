@@ -15,7 +15,7 @@ extension CoreState {
             return false
         }
         return !transaction.dividesMSET
-            || mayDivideWrite(of: transaction.commands.body.bytes.count, storesValues: true)
+            || mayDivideWrite(of: transaction.commands.body.requests.byteCount, storesValues: true)
     }
 
     /// Appends the keys of a transaction's commands, in order, and then those that it watches.
@@ -27,7 +27,8 @@ extension CoreState {
     }
 
     private func listKeys(of queued: borrowing HopBatch.Body, in keys: inout [LockKey]) {
-        for request in queued.requests {
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
             _ = listKeys(of: queued.call(of: request, at: now, tuning), in: &keys)
         }
     }
@@ -76,7 +77,7 @@ extension CoreState {
         let canAbort = !transaction.watched.isEmpty || transaction.routing.check != nil
         let goesAlone =
             sole == nil
-            ? canAbort || transaction.commands.body.bytes.count > Self.waveBytesMax
+            ? canAbort || transaction.commands.body.requests.byteCount > Self.waveBytesMax
             : runsHere || coreCount == 1 || account != nil || !transaction.fitsBatch || canAbort && isLocking
         if goesAlone {
             let isDirect = sole != nil && (runsHere || sole != id && !isBehindSteps)
@@ -120,7 +121,7 @@ extension CoreState {
         _ index: ConnectionIndex, _ transaction: Transaction, isDirect: Bool = false
     ) {
         var member = LockingWave.Member(
-            commandCount: transaction.count, byteCount: transaction.commands.body.bytes.count,
+            commandCount: transaction.count, byteCount: transaction.commands.body.requests.byteCount,
             isWrite: transaction.mayWrite, isReplayed: transaction.isReplayed)
         if isDirect { return ordering.locking.add(member, of: connections[index].socket) }
         if hasStalledCores() { member.needsStalledCore = needsStalledCore(transaction.commands.body) }
@@ -131,9 +132,7 @@ extension CoreState {
     }
 
     private func needsStalledCore(_ queued: borrowing HopBatch.Body) -> Bool {
-        for request in queued.requests where needsStalledCore(request.command, queued.arguments(of: request))
-        { return true }
-        return false
+        queued.requests.contains { needsStalledCore($0.command, queued.arguments(of: $0)) }
     }
 
     // MARK: On the connection's core
@@ -154,7 +153,7 @@ extension CoreState {
         if account != nil { batch.body.charge(last: count, to: account) }
         followTime(to: Cycles.now())
         let isAborted = isAborted(transaction)
-        batch.body.loans.areAllowed = true
+        batch.body.mayLend = true
         if !isAborted {
             executeAsOne(at: clock.time) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) }
         }
@@ -166,7 +165,7 @@ extension CoreState {
             connections[index].reply.array(count)
             let headerBytes = connections[index].reply.buffer.count - start
             batch.body.writeReplies(to: &connections[index].reply)
-            if batch.body.loans.byteCount > 0 {
+            if batch.body.hasLoans {
                 attach(batch.body.lentValues(from: headerBytes), to: index, since: start, isPlainGet: false)
             }
         }
@@ -208,7 +207,6 @@ extension CoreState {
         defer { for index in queued { body.requests[index].asker = .nobody } }
         followTime(to: statistics.cyclesMark)
         body.replies.version = exec.version
-        body.requests[index].firstAnswer = UInt32(body.answerLengths.count)
         if !watched.isEmpty, hasChanged(watched) {
             body.replies.nullArray()
         } else {
@@ -218,9 +216,9 @@ extension CoreState {
             executeAsOne(at: time) { state in
                 for index in queued {
                     let (request, start) = (body.requests[index], body.replies.buffer.count)
-                    state.serveOne(request, at: index, &body, of: origin)
+                    state.serveOne(at: index, &body, of: origin)
                     guard exec.asker.isShare, !request.asker.isShare else { continue }
-                    body.answerLengths.append(body.replies.buffer.count - start)
+                    state.ordering.answerLengths.append(body.replies.buffer.count - start)
                 }
             }
         }

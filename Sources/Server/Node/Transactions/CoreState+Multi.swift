@@ -71,9 +71,10 @@ extension CoreState {
         case .discard, .reset, .quit: return nil
         case .exec: return beginExec(index)
         default:
-            let call = Call(
+            var call = Call(
                 command, arguments, hash: request.hash, database: connections[index].database, now: now,
                 flags: callFlags(index).union(.holdsKeys))
+            call.knownSlot = request.slot
             return enqueue(index, call, profile)
         }
     }
@@ -82,7 +83,7 @@ extension CoreState {
         -> Progress
     {
         let transaction = transaction(of: index)
-        let bytes = transaction.commands.body.bytes.count + call.arguments.bytes.byteCount
+        let bytes = transaction.commands.body.requests.byteCount + call.arguments.bytes.byteCount
         guard bytes <= min(tuning.queryBufferLimit, HopBatch.bytesMax) || isPrimaryLink(index) else {
             statistics.counters.queryBufferLimitDisconnections += 1
             requestClose(connections[index].socket)

@@ -14,7 +14,7 @@ extension Connection.Flags {
 
 // A wave on its origin: requests join it, and are divided among the owners of their keys.
 extension CoreState {
-    /// A larger write across cores is a step of its own.
+    /// A larger write across cores is a wave of its own.
     static var waveBytesMax: Int { 64 << 10 }
 
     /// Starts a turn's wave. The previous wave has run on this core by now, or is waiting for locks.
@@ -49,8 +49,11 @@ extension CoreState {
 
     /// Whether a write can be divided among shards without a round of agreement. That needs certainty that no shard will refuse its share.
     func mayDivideWrite(of byteCount: Int, storesValues: Bool) -> Bool {
-        sharesSteps && byteCount <= Self.waveBytesMax
-            && (!storesValues || node.multiWrites.haveRoom && byteCount <= shard.entryBytesSure)
+        sharesSteps && (storesValues ? isRoomCertain(for: byteCount) : byteCount <= Self.waveBytesMax)
+    }
+
+    func isRoomCertain(for byteCount: Int) -> Bool {
+        byteCount <= min(Self.waveBytesMax, shard.entryBytesSure) && node.multiWrites.haveRoom
     }
 
     /// Whether a request travels in the `LockingWave`. With a journal, writes across cores do, and so do requests that follow a step.
@@ -93,36 +96,54 @@ extension CoreState {
         if let owner {
             forward(index, call, to: owner, in: lane(to: owner, of: index, isLocking: isLocking))
         } else {
-            divide(index, call, profile, isLocking: isLocking)
+            let account = replyAccount(index)
+            let client = (
+                connections[index].socket, awaitPlace(index, for: call), connections[index].reply.version
+            )
+            if isWrite { statistics.counters.multiShardCalls &+= 1 }
+            let way: DividedWay = isLocking ? .locking : call.flags.contains(.holdsKeys) ? .held : .fenced
+            divide(call, profile, for: client, account: account, way: way)
         }
         if isLocking, !sharesSteps { launchLockingWave() }
     }
 
-    private mutating func divide(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, isLocking: Bool
+    /// What keeps the shares of a divided command together.
+    enum DividedWay {
+        /// The fence of the turn's wave.
+        case fenced
+        /// The locks of its transaction.
+        case held
+        /// The locks of the open `LockingWave`, or of one that has only this command.
+        case locking, alone
+    }
+
+    /// Gives each core that has keys of a command its share.
+    mutating func divide(
+        _ call: borrowing Call, _ profile: CommandProfile, for client: Step.Client, account: OutputAccount?,
+        way: DividedWay
     ) {
-        let (isWrite, account) = (profile.flags.contains(.write), replyAccount(index))
-        let (client, version) = (connections[index].socket, connections[index].reply.version)
-        let isFenced = !isLocking && !call.flags.contains(.holdsKeys)
+        let (isWrite, isLocking) = (profile.flags.contains(.write), way == .locking || way == .alone)
         let wave = beginRequest(
-            (client, awaitPlace(index, for: call), version), isTransaction: false, isWrite: isWrite,
-            isLocking: isLocking, isFenced: isFenced)
-        let command = Int32(ordering.waves[wave].commands.count)
+            client, isTransaction: false, isWrite: isWrite, isLocking: isLocking, isFenced: way == .fenced)
+        let (command, index) = (Int32(ordering.waves[wave].commands.count), client.socket.index)
+        var request = HopRequest(call, of: .nobody, version: client.version)
+        (request.writes, request.isTracked) = (isWrite, caching.tracksHop)
+        request.isAttributed = way == .alone
+        request.isOutside = way == .alone && ordering.waves[wave].copies.outside != nil
         splitKeys(of: call, profile)
         for part in ordering.split.cores.indices {
             let core = ordering.split.cores[part]
-            if core != id { statistics.counters.hops &+= 1 } else if isFenced { enterWave(index) }
+            if core != id {
+                statistics.counters.hops &+= way == .alone ? 0 : 1
+            } else if way == .fenced {
+                enterWave(index)
+            }
             let lane = lane(to: core, of: index, isLocking: isLocking)
             let share = ordering.waves[wave].addShare()
+            request.asker = .share(client.socket, number: share, command: command, isFirst: part == 0)
             outbox.openBatch(in: lane, forWave: wave, timeOfHolders: call.timeOfHolders)
-            append(
-                part: part, of: call, profile,
-                from: .share(client, number: share, command: command, isFirst: part == 0),
-                version: version, in: lane)
-            if isWrite || caching.tracksHop {
-                let isTracked = caching.tracksHop
-                outbox.changeLast(in: lane) { ($0.writes, $0.isTracked) = (isWrite, isTracked) }
-            }
+            if request.isOutside { outbox[lane].requests.outside = ordering.waves[wave].copies.outside }
+            append(part: part, of: call, profile, as: request, in: lane)
             if !isWrite { outbox.chargeLast(in: lane, to: account) }
         }
         ordering.waves[wave].addCommand(call, ordering.split, merge: profile.route.merge, shareOfPart: nil)
@@ -132,18 +153,16 @@ extension CoreState {
     /// Appends one part of `ordering.split` to the open batch of a lane.
     @inline(__always)
     private mutating func append(
-        part: Int, of call: borrowing Call, _ profile: CommandProfile, from asker: Asker,
-        version: RESPVersion,
+        part: Int, of call: borrowing Call, _ profile: CommandProfile, as request: HopRequest,
         in lane: Outbox.Lane
     ) {
-        guard ordering.split.isDivided else {
-            return outbox[lane].append(call, from: asker, version: version)
-        }
+        guard ordering.split.isDivided else { return outbox[lane].requests.append(request, call.arguments) }
+        var share = request
         let first = ordering.split.firstKeyIndex(of: part)
-        let hash = first == Int(profile.keys.first) ? call.hash : shard.hash(call.arguments[first])
-        outbox[lane].append(
-            call, part: part, of: ordering.split, step: Int(profile.keys.step), hash: hash, from: asker,
-            version: version)
+        if first != Int(profile.keys.first) { share.hash = shard.hash(call.arguments[first]) }
+        ordering.split.copy(
+            part: part, of: call.arguments, step: Int(profile.keys.step), as: share,
+            to: &outbox[lane].requests)
     }
 
     /// Returns the number of the wave.
@@ -154,7 +173,6 @@ extension CoreState {
         let wave = ordering.waves.open(isLocking: isLocking)
         // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { node.multiWrites.begin(on: id) }
-        if isWrite || isTransaction { statistics.counters.multiShardCalls &+= 1 }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
         if isFenced, tuning.ordersMultiShardCalls { (office.needsFence, office.hasTimedWave) = (true, true) }
         return wave
@@ -170,6 +188,7 @@ extension CoreState {
             connections[index].socket, awaitPlace(index, requestBytes: transaction.usedBytes),
             connections[index].reply.version
         )
+        statistics.counters.multiShardCalls &+= 1
         let wave = beginRequest(
             client, isTransaction: true, isWrite: transaction.writes, isLocking: isLocking,
             isFenced: !isLocking)
@@ -177,9 +196,7 @@ extension CoreState {
         division.begin(wave: wave, client: client, isWrite: transaction.writes, isLocking: isLocking)
         divide(transaction.commands.body, index, &division, account)
         for (_, lane, exec) in division.shares {
-            let count = outbox[lane].requests.count - exec - 1
-            outbox[lane].attachments[outbox[lane].attachments.count - 1] = .exec(
-                count: count, watched: WatchList())
+            outbox[lane].endExec(at: exec)
             outbox[lane].requests[exec].needsMemory = transaction.needsMemory && judgesMemory(of: index)
         }
         ordering.execShares = division
@@ -189,7 +206,8 @@ extension CoreState {
         _ queued: borrowing HopBatch.Body, _ index: ConnectionIndex, _ exec: inout ExecShares,
         _ account: OutputAccount?
     ) {
-        for request in queued.requests {
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
             let call = queued.call(of: request, at: now, tuning)
             let profile = commands.profile(of: request.command)
             if case .whole(let core) = division(of: call, profile).orWhole(on: id) {
@@ -206,8 +224,9 @@ extension CoreState {
             for part in ordering.split.cores.indices {
                 let (share, lane) = share(for: ordering.split.cores[part], index, &exec)
                 let asker = Asker.share(exec.client.socket, number: -1, command: command, isFirst: part == 0)
-                append(part: part, of: call, profile, from: asker, version: exec.client.version, in: lane)
-                outbox.changeLast(in: lane) { ($0.isServedApart, $0.isTracked) = (true, request.isTracked) }
+                var piece = HopRequest(call, of: asker, version: exec.client.version)
+                (piece.isServedApart, piece.isTracked) = (true, request.isTracked)
+                append(part: part, of: call, profile, as: piece, in: lane)
                 outbox.chargeLast(in: lane, to: account)
                 exec.shareOfPart.append(share)
             }
@@ -273,13 +292,12 @@ extension CoreState {
     @inline(__always)
     private mutating func note(_ command: Wave.Command, of wave: Int32, _ client: ClientID) {
         guard command.merge != nil else { return }
-        let copy = ordering.waves[wave].copies.requests[command.copy]
+        let copy = ordering.waves[wave].copies[command.copy]
         guard command.slowCycles > 0 || Int(copy.length) &+ command.replyBytes >= tuning.noteworthyBytes
         else {
             return
         }
-        var copies = HopBatch.Body()
-        swap(&copies, &ordering.waves[wave].copies)
+        var copies = exchange(&ordering.waves[wave].copies, with: RequestBlock())
         noteDone(0, copy.command, copies.arguments(of: copy), command.replyBytes, of: client)
         if command.slowCycles > 0 {
             logSlow(command.slowCycles, copy.command, copies.arguments(of: copy), of: client)

@@ -72,23 +72,71 @@ extension CoreState {
         send(step, isDirect: isDirect)
     }
 
+    /// Makes a wave of one command that divides by key or by shard.
+    mutating func makeStep(
+        dividing call: borrowing Call, _ profile: CommandProfile, for client: Step.Client,
+        account: OutputAccount?
+    ) -> Step {
+        launchLockingWave()
+        let (isWrite, byteCount) = (profile.flags.contains(.write), call.arguments.bytes.byteCount)
+        let number = ordering.waves.open(isLocking: true)
+        if byteCount > Self.waveBytesMax {
+            ordering.waves[number].copies.outside = RequestBytes(ByteBuffer(call.arguments.bytes))
+        }
+        divide(call, profile, for: client, account: account, way: .alone)
+        let parts = outbox.takeLockingParts()
+        var wave = LockingWave(
+            only: StepCommand(call, profile), isWrite: isWrite, isReplayed: call.flags.contains(.replays),
+            partCount: parts.count)
+        wave.number = ordering.waves.close(isLocking: true)
+        wave.checksRoom = call.command == .mset && !wave.isReplayed && !isRoomCertain(for: byteCount)
+        // An MSET that waits behind a long script on one shard is refused on all.
+        wave.awaitsAllLocks =
+            isWrite
+            && (profile.isForEveryShard || wave.checksRoom
+                || call.flags.isDisjoint(with: [.holdsKeys, .replays]) && !node.scripting.running.isEmpty)
+        return Step(
+            .wave(wave), flags: call.flags, parts: parts, isWrite: isWrite, origin: id, at: call.now,
+            answering: client)
+    }
+
     // MARK: On the cores that own its keys
 
     mutating func run(_ round: Round, _ part: Part, _ wave: LockingWave, of step: Step) -> Outcome {
         guard let batch = part.commands else { preconditionFailure("a part of a wave has its batch") }
         if round == .first, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
+        if round == .first, wave.checksRoom, !admitsShare(batch.body) { return .noRoom }
         guard round == (step.isDoneInFirstRound ? .first : .apply) else { return .done }
         let stopped = clock.stop(at: wave.isReplayed ? now : step.now(of: part))
-        (batch.body.lateMillisOfShares, batch.body.loans.areAllowed) = (
-            step.isDoneInFirstRound ? 0 : step.time.lateMillis, true
-        )
-        let isRecorded = effects.isOn
-        if wave.isVerbatim { effects.isOn = false }
+        batch.body.lateMillisOfShares = step.isDoneInFirstRound ? 0 : step.time.lateMillis
+        // A wave of one command may run on a borrowed shard.
+        batch.body.mayLend = wave.command == nil
+        let isLeftToOrigin = wave.isVerbatim && effects.isOn && !part.audience.isEmpty
+        let (changes, author) = (shard.changes, shard.observation.author)
+        if isLeftToOrigin { effects.isOn = false }
         serveUnderLocks(&batch.body, of: step.origin)
-        effects.isOn = isRecorded
+        if isLeftToOrigin { effects.isOn = true }
         clock.resume(stopped)
-        if wave.isVerbatim, isRecorded { part.changedBy = batch.body.commandsThatChanged }
+        shard.observation.author = author
+        guard let command = wave.command?.id else {
+            if isLeftToOrigin { part.changedBy = batch.body.commandsThatChanged }
+            return .done
+        }
+        // The keys that TRIMSLOTS removes are journaled one by one.
+        if isLeftToOrigin, shard.changes != changes, command != .trimslots { part.changedBy = [0] }
+        if isLeftToOrigin { stamp(batch.body, at: step.now(of: part)) }
+        // One exchange, however many shards take part.
+        if command == .swapdb, id != step.origin, shard.changes != changes { shard.joinChanges() }
         return .done
+    }
+
+    private mutating func admitsShare(_ body: borrowing HopBatch.Body) -> Bool {
+        shard.admitsPairs(body.arguments(of: body.requests[0]))
+    }
+
+    private mutating func stamp(_ body: borrowing HopBatch.Body, at time: UnixMillis) {
+        let share = body.call(of: body.requests[0], at: time, tuning)
+        regions.writer?.stampPart(share, on: &shard, effects: &effects)
     }
 
     private mutating func serveUnderLocks(_ body: inout HopBatch.Body, of origin: CoreID) {
@@ -98,17 +146,21 @@ extension CoreState {
 
     // MARK: On the origin, when all parts are done
 
-    /// Appends the MSETs and DELs of a wave that `isVerbatim` to the journal. They are separate commands, not a transaction.
-    mutating func record(_ wave: LockingWave, of step: Step) {
+    /// Writes the commands of a wave that `isVerbatim` into `journaling.spare`, as far as they have changed a shard.
+    mutating func repeatCommands(of wave: LockingWave, _ step: Step) {
         guard wave.isVerbatim, let number = wave.number else { return }
-        var copies = HopBatch.Body()
-        swap(&copies, &ordering.waves[number].copies)
-        var hasChanged = [Bool](repeating: false, count: copies.requests.count)
-        for part in step.parts { for command in part.changedBy { hasChanged[command] = true } }
-        for command in hasChanged.indices where hasChanged[command] {
-            journaling.spare.repeatCall(copies.call(of: copies.requests[command], at: step.now, tuning))
+        var copies = exchange(&ordering.waves[number].copies, with: RequestBlock())
+        for part in step.parts { for command in part.changedBy { copies[command].writes = true } }
+        for command in copies.indices where copies[command].writes {
+            let (copy, time) = (copies[command], RequestTime(now: step.now))
+            journaling.spare.repeatCall(copy.call(copies.arguments(of: copy), at: time, tuning))
         }
         swap(&copies, &ordering.waves[number].copies)
+    }
+
+    /// Appends such MSETs and DELs to the journal. They are separate commands, not a transaction.
+    mutating func record(_ wave: LockingWave, of step: Step) {
+        repeatCommands(of: wave, step)
         guard journaling.spare.count > 0 else { return }
         node.journal.append(
             journaling.spare.writer.buffer.bytes, for: step.audience, databases: journaling.spare.databases)
@@ -117,7 +169,7 @@ extension CoreState {
     }
 
     mutating func answer(_ wave: LockingWave, of step: Step) {
-        let error = step.busyError
+        let error = step.stage.outcome == .noRoom ? "\(Refusal.outOfMemory)" : step.busyError
         if error != nil, let transaction = wave.transaction { endWatches(transaction.watched) }
         for part in step.parts {
             guard let batch = part.commands.take() else { continue }

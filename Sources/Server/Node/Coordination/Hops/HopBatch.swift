@@ -1,4 +1,3 @@
-import BasicContainers
 import Buffers
 import Commands
 import Hooks
@@ -17,15 +16,21 @@ final class HopBatch: @unchecked Sendable {
     static let requestsMax = 256
     /// So it is after so many bytes.
     static let bytesWorthAnother = 16 << 20
-    /// More than this its offsets cannot tell.
+    /// The largest request, and the largest transaction of a client.
     static let bytesMax = Int(UInt32.max)
     /// A request of so many bytes is worth a batch of its own, to save the copy.
     static let adoptedBytesMin = 32 << 10
 
-    var origin: CoreID
-    var body = Body()
+    // One core at a time uses a batch, and the run-time checks of exclusive access would cost a fifth of a hop. Debug builds, and so the
+    // simulation, keep them for the body.
+    @safe @exclusivity(unchecked) var origin: CoreID
+    #if DEBUG
+        var body = Body()
+    #else
+        @safe @exclusivity(unchecked) var body = Body()
+    #endif
     /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
-    var timeOfHolders: RequestTime?
+    @safe @exclusivity(unchecked) var timeOfHolders: RequestTime?
     /// Of a share that waits for a lock: the time of its wave.
     var waveTime: UnixMillis?
     var timeHold: TimeHold?
@@ -45,60 +50,79 @@ final class HopBatch: @unchecked Sendable {
         case watch(Watch, isBehind: Bool)
     }
 
-    /// The batch's contents, reached once per batch so that the work inside pays no class access.
-    struct Body: ~Copyable {
-        var bytes = ByteBuffer()
-        var ranges = UniqueArray<ArgumentRange>()
-        var requests: [HopRequest] = []
-        /// All replies back to back, in the order of the requests.
-        var replies = ReplyWriter(version: .v2)
-        /// The end of each reply in `replies`.
-        var replyEnds = UniqueArray<Int>()
+    /// What few batches need.
+    fileprivate final class Extras {
         /// By request, as far as any has a limit: what its reply counts against.
         var charges: [ReplyCharge?] = []
         var loans = BatchLoans()
         var attachments: [Attachment] = []
         /// In place of their replies: what blocking requests wait for, by request.
         var waits: [(request: Int, wait: Wait)] = []
+        /// The divided commands that took long enough here for the slow log.
+        var slowCommands: [(command: Int32, cycles: UInt64)] = []
+    }
+
+    /// Which of the `Extras` are in use.
+    fileprivate struct Uses: OptionSet {
+        let rawValue: UInt8
+
+        static var charges: Self { Self(rawValue: 1) }
+        static var loans: Self { Self(rawValue: 2) }
+        static var attachments: Self { Self(rawValue: 4) }
+        static var waits: Self { Self(rawValue: 8) }
+        static var slowCommands: Self { Self(rawValue: 16) }
+    }
+
+    /// The requests in one block, and their replies in another, which may grow while a command borrows its arguments.
+    struct Body: ~Copyable {
+        var requests = RequestBlock()
+        /// All replies back to back, in the order of the requests.
+        ///
+        /// The reply to a share is a row of answers: one for each key of an MGET, and one for any other command. If there are several,
+        /// a word with the length of each follows them.
+        var replies = ReplyWriter(version: .v2)
+        fileprivate var extras: Extras?
+        /// So many requests have their replies.
+        fileprivate(set) var answeredCount: Int32 = 0
         /// The number of the origin's `Wave` that its shares belong to; negative if it has none.
         var wave: Int32 = -1
         /// `RequestTime.lateMillis` of its shares, which must be the same on all shards.
         var lateMillisOfShares: Int32 = 0
-        /// The reply to a share is a row of answers: one for each key of an MGET, and one for any other command. These are their lengths.
-        var answerLengths: [Int] = []
-        /// The divided commands that took long enough here for the slow log.
-        var slowCommands: [(command: Int32, cycles: UInt64)] = []
-        /// Its one request lies in a connection's buffer, which becomes `bytes` before the batch is posted.
-        var isAdopting = false
+        fileprivate var uses: Uses = []
+        /// Large values may be lent, since every reply goes to the connection that asked for it.
+        var mayLend = false
+        /// Its one request lies in a connection's buffer, which becomes `requests.outside` before the batch is posted.
+        fileprivate(set) var isAdopting = false
 
         init() {}
     }
 }
 
+// MARK: Requests
+
 extension HopBatch.Body {
-    var isEmpty: Bool { requests.isEmpty }
+    @inline(__always) var isEmpty: Bool { requests.isEmpty }
 
     /// Memory that it takes, about.
-    var capacity: Int {
-        bytes.capacity + replies.buffer.capacity + ranges.capacity * MemoryLayout<ArgumentRange>.stride
-            + requests.capacity * MemoryLayout<HopRequest>.stride
-    }
+    @inline(__always) var capacity: Int { requests.capacity &+ replies.buffer.capacity }
 
     /// Copies a request into the batch.
     mutating func append(_ call: borrowing Call, from asker: Asker, version: RESPVersion) {
-        let base = bytes.count
-        let firstRange = ranges.count
-        // As it came, frame and all: one copy, and the ranges hold as they are.
-        bytes.append(call.arguments.bytes)
-        ranges.append(copying: call.arguments.ranges)
-        finish(call, base, firstRange, call.hash, asker, version)
+        requests.append(HopRequest(call, of: asker, version: version), call.arguments)
     }
 
     /// Adds the only request, without its bytes.
-    mutating func append(adopting call: borrowing Call, from asker: Asker, version: RESPVersion) {
-        for index in 0..<call.arguments.count { ranges.append(call.arguments.ranges[index]) }
-        finish(call, 0, 0, call.hash, asker, version)
-        (requests[0].length, isAdopting) = (UInt32(call.arguments.bytes.byteCount), true)
+    mutating func append(adopting request: HopRequest, _ arguments: Arguments) {
+        var adopted = request
+        (adopted.isOutside, isAdopting) = (true, true)
+        requests.append(adopted, arguments)
+    }
+
+    /// Copies a request of another batch.
+    mutating func append(_ request: HopRequest, of other: borrowing HopBatch.Body) {
+        var copy = request
+        copy.isOutside = false
+        requests.append(copy, other.arguments(of: request))
     }
 
     /// Adds an EXEC, and copies its commands behind it.
@@ -118,17 +142,14 @@ extension HopBatch.Body {
     mutating func adopt(exec: HopRequest, _ queued: inout HopBatch.Body) {
         swap(&self, &queued)
         for index in requests.indices { requests[index].isServedApart = true }
-        attachments.append(.exec(count: requests.count, watched: WatchList()))
-        requests.insert(exec, at: 0)
+        use(.attachments).attachments.append(.exec(count: requests.count, watched: WatchList()))
+        requests.insertFirst(exec)
         requests[0].attachment = 0
     }
 
     /// The request at `index`, and the commands behind it if it is an EXEC.
     func group(at index: Int) -> Range<Int> {
-        guard let place = requests[index].attachment, case .exec(let count, _) = attachments[Int(place)]
-        else {
-            return index..<index + 1
-        }
+        guard case .exec(let count, _) = attachment(of: requests[index]) else { return index..<index + 1 }
         return index..<index + 1 + count
     }
 
@@ -138,143 +159,158 @@ extension HopBatch.Body {
         for index in other.group(at: index) {
             append(other.requests[index], of: other)
             charge(to: other.charge(at: index)?.account)
-            if let place = other.requests[index].attachment { attach(other.attachments[Int(place)]) }
+            if let attachment = other.attachment(of: other.requests[index]) { attach(attachment) }
             other.requests[index].asker = .nobody
         }
     }
 
+    /// The arguments of one of its requests.
+    @inline(__always) @_lifetime(borrow self)
+    borrowing func arguments(of request: HopRequest) -> Arguments { requests.arguments(of: request) }
+
+    /// One of its requests, to be executed at `now`.
+    @_lifetime(borrow self)
+    borrowing func call(of request: HopRequest, at now: UnixMillis, _ tuning: CoreTuning) -> Call {
+        request.call(arguments(of: request), at: RequestTime(now: now), tuning)
+    }
+
+    /// Makes it ready to be filled again; memory is kept up to a bound.
+    @inline(__always)
+    mutating func reset() {
+        (answeredCount, wave, lateMillisOfShares, mayLend, isAdopting) = (0, -1, 0, false, false)
+        if !uses.isEmpty { resetExtras() }
+        requests.removeAll()
+        replies.buffer.removeAll(keepingCapacity: replies.buffer.capacity <= 1 << 18)
+    }
+}
+
+// MARK: Replies
+
+extension HopBatch.Body {
+    /// What has been written since the last call is the reply to the next request.
+    @inline(__always)
+    mutating func endReply() {
+        requests[Int(answeredCount)].replyEnd = replies.buffer.count
+        answeredCount &+= 1
+    }
+
+    @inline(__always)
+    func replyStart(_ index: Int) -> Int { index == 0 ? 0 : requests[index &- 1].replyEnd }
+
+    /// The reply to request `index`. That to a share includes the lengths of its answers.
+    @inline(__always) @_lifetime(borrow self)
+    borrowing func reply(_ index: Int) -> RawSpan {
+        replies.buffer.bytes.extracting(replyStart(index)..<requests[index].replyEnd)
+    }
+
+    /// Copies all replies.
+    borrowing func writeReplies(to writer: inout ReplyWriter) { writer.raw(replies.buffer.bytes) }
+}
+
+// MARK: Extras
+
+extension HopBatch.Body {
+    private mutating func use(_ part: HopBatch.Uses) -> HopBatch.Extras {
+        uses.formUnion(part)
+        if let extras { return extras }
+        let made = HopBatch.Extras()
+        extras = made
+        return made
+    }
+
+    @inline(never)
+    private mutating func resetExtras() {
+        guard let extras else { return }
+        if uses.contains(.charges) {
+            extras.charges.removeAll(keepingCapacity: requests.count <= 1 << 12)
+        }
+        if uses.contains(.loans) { extras.loans = BatchLoans() }
+        if uses.contains(.attachments) { extras.attachments.removeAll(keepingCapacity: true) }
+        if uses.contains(.waits) { extras.waits.removeAll(keepingCapacity: true) }
+        if uses.contains(.slowCommands) { extras.slowCommands = [] }
+        uses = []
+    }
+
     /// To the request that was added last.
     mutating func attach(_ attachment: HopBatch.Attachment) {
-        requests[requests.count - 1].attachment = UInt8(attachments.count)
-        attachments.append(attachment)
-    }
-
-    /// Copies a request of another batch.
-    mutating func append(_ request: HopRequest, of other: borrowing HopBatch.Body) {
-        var copy = request
-        copy.base = UInt32(bytes.count)
-        copy.firstRange = UInt32(ranges.count)
-        bytes.append(other.bytes.bytes.extracting(request.bytes))
-        for index in request.ranges { ranges.append(other.ranges[index]) }
-        requests.append(copy)
-    }
-
-    /// Copies a request with some of its keys only: the name, and each key with the arguments that belong to it.
-    ///
-    /// - Parameter step: arguments from one key to the next.
-    mutating func append(
-        _ call: borrowing Call, part: Int, of split: borrowing KeySplit, step: Int, hash: KeyHash,
-        from asker: Asker, version: RESPVersion
-    ) {
-        let (base, firstRange, places) = (bytes.count, ranges.count, split.places(of: part))
-        if 4 * places.count * step >= call.arguments.count, call.arguments.bytes.byteCount <= 4096 {
-            // One copy of the whole request is faster than many of a quarter or more of it.
-            bytes.append(call.arguments.bytes)
-            ranges.append(call.arguments.ranges[0])
-            for place in places {
-                let index = split.keyIndex(at: place)
-                ranges.append(copying: call.arguments.ranges.extracting(index..<index + step))
-            }
-        } else {
-            append(call.arguments[0], base: base)
-            for place in places {
-                let index = split.keyIndex(at: place)
-                for offset in 0..<step { append(call.arguments[index + offset], base: base) }
-            }
+        func add(to list: inout [HopBatch.Attachment]) -> UInt8 {
+            list.append(attachment)
+            return UInt8(list.count - 1)
         }
-        finish(call, base, firstRange, hash, asker, version)
+        let place = add(to: &use(.attachments).attachments)
+        requests[requests.count - 1].attachment = place
     }
 
-    /// Copies a request with another first argument.
-    mutating func append(
-        _ call: borrowing Call, replacingFirst replacement: RawSpan, from asker: Asker, version: RESPVersion
-    ) {
-        let base = bytes.count
-        let firstRange = ranges.count
-        for index in 0..<call.arguments.count {
-            append(index == 1 ? replacement : call.arguments[index], base: base)
+    @inline(__always)
+    func attachment(of request: HopRequest) -> HopBatch.Attachment? {
+        guard let place = request.attachment else { return nil }
+        return extras?.attachments[Int(place)]
+    }
+
+    /// All later requests are the commands of the EXEC at `index`, which is a share.
+    mutating func endExec(at index: Int) {
+        guard let place = requests[index].attachment else { preconditionFailure("an EXEC has its count") }
+        extras?.attachments[Int(place)] = .exec(count: requests.count - index - 1, watched: WatchList())
+    }
+
+    /// The replies to the last `count` requests count against an account.
+    mutating func charge(last count: Int = 1, to account: OutputAccount?) {
+        guard let account else { return }
+        let others = requests.count - count
+        func add(to charges: inout [ReplyCharge?]) {
+            let previous = charges.isEmpty ? nil : charges[charges.count - 1]
+            let next = previous?.account === account ? previous : ReplyCharge(account)
+            while charges.count < others { charges.append(nil) }
+            for _ in 0..<count { charges.append(next) }
         }
-        finish(call, base, firstRange, call.hash, asker, version)
+        add(to: &use(.charges).charges)
     }
 
-    private mutating func append(_ argument: RawSpan, base: Int) {
-        ranges.append(
-            ArgumentRange(
-                offset: UInt32(truncatingIfNeeded: bytes.count - base),
-                length: UInt32(truncatingIfNeeded: argument.byteCount)))
-        bytes.append(argument)
+    /// The replies are about to be counted by their connections.
+    @inline(__always)
+    func releaseCharges() {
+        if uses.contains(.charges) { for charge in extras?.charges ?? [] { charge?.release() } }
     }
 
-    private mutating func finish(
-        _ call: borrowing Call, _ base: Int, _ firstRange: Int, _ hash: KeyHash, _ asker: Asker,
-        _ version: RESPVersion
-    ) {
-        requests.append(
-            HopRequest(
-                base: UInt32(base), length: UInt32(bytes.count - base), firstRange: UInt32(firstRange),
-                rangeCount: UInt32(ranges.count - firstRange), asker: asker, hash: hash,
-                command: call.command,
-                database: call.database, version: version, flags: call.flags))
+    /// What the reply to request `index` counts against.
+    @inline(__always)
+    func charge(at index: Int) -> ReplyCharge? {
+        guard uses.contains(.charges), let charges = extras?.charges, index < charges.count else {
+            return nil
+        }
+        return charges[index]
     }
 
-    /// The arguments of one of its requests.
-    @_lifetime(borrow self)
-    borrowing func arguments(of request: HopRequest) -> Arguments {
-        Arguments(
-            bytes: bytes.bytes.extracting(request.bytes), ranges: ranges.span.extracting(request.ranges))
-    }
+    @inline(__always) var hasLoans: Bool { uses.contains(.loans) }
+    @inline(__always) var lentBytes: Int { hasLoans ? extras?.loans.byteCount ?? 0 : 0 }
 
-    /// The reply to request `index`.
-    @_lifetime(borrow self)
-    borrowing func reply(_ index: Int) -> RawSpan {
-        replies.buffer.bytes.extracting(replyStart(index)..<replyEnds[index])
-    }
+    /// The values that have been lent to the reply to request `index`.
+    func loans(at index: Int) -> [LentValue]? { extras?.loans[index] }
 
-    func replyStart(_ index: Int) -> Int { index == 0 ? 0 : replyEnds[index - 1] }
+    /// To the reply that is being written.
+    mutating func lend(_ values: [LentValue]) {
+        let request = Int(answeredCount)
+        use(.loans).loans.add(values, request: request)
+    }
 
     /// The lent values of all replies, for a buffer that has those from `start` on.
     func lentValues(from start: Int) -> [LentValue] {
         var all: [LentValue] = []
         for index in requests.indices {
-            for value in loans[index] ?? [] { all.append(value.moved(by: start + replyStart(index))) }
+            for value in loans(at: index) ?? [] { all.append(value.moved(by: start + replyStart(index))) }
         }
         return all
     }
 
-    /// Copies all replies.
-    borrowing func writeReplies(to writer: inout ReplyWriter) { writer.raw(replies.buffer.bytes) }
+    mutating func note(_ wait: Wait, at index: Int) { use(.waits).waits.append((index, wait)) }
 
-    /// Makes it ready to be filled again; memory is kept up to a bound.
-    mutating func reset() {
-        loans.reset()
-        (isAdopting, wave, lateMillisOfShares) = (false, -1, 0)
-        if !attachments.isEmpty { attachments.removeAll(keepingCapacity: true) }
-        if !answerLengths.isEmpty { answerLengths.removeAll(keepingCapacity: answerLengths.count <= 1 << 12) }
-        if !slowCommands.isEmpty { slowCommands = [] }
-        if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
-        if !charges.isEmpty { charges.removeAll(keepingCapacity: charges.capacity <= 1 << 12) }
-        bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
-        ranges.removeAll(keepingCapacity: ranges.capacity <= 1 << 14)
-        requests.removeAll(keepingCapacity: requests.capacity <= 1 << 12)
-        replies.buffer.removeAll(keepingCapacity: replies.buffer.capacity <= 1 << 18)
-        replyEnds.removeAll(keepingCapacity: replyEnds.capacity <= 1 << 12)
-    }
-}
+    /// What request `index` waits for; nil if it has a reply.
+    func wait(at index: Int) -> Wait? { extras?.waits.first { $0.request == index }?.wait }
 
-extension HopBatch.Body {
-    /// The replies to the last `count` requests count against an account.
-    mutating func charge(last count: Int = 1, to account: OutputAccount?) {
-        guard let account else { return }
-        let previous = charges.isEmpty ? nil : charges[charges.count - 1]
-        let next = previous?.account === account ? previous : ReplyCharge(account)
-        charges.append(contentsOf: repeatElement(nil, count: requests.count - count - charges.count))
-        charges.append(contentsOf: repeatElement(next, count: count))
+    mutating func noteSlow(command: Int32, cycles: UInt64) {
+        use(.slowCommands).slowCommands.append((command, cycles))
     }
 
-    /// The replies are about to be counted by their connections.
-    func releaseCharges() { for charge in charges { charge?.release() } }
-
-    /// What the reply to request `index` counts against.
-    @inline(__always)
-    func charge(at index: Int) -> ReplyCharge? { index < charges.count ? charges[index] : nil }
+    @inline(__always) var hasSlowCommands: Bool { uses.contains(.slowCommands) }
+    var slowCommands: [(command: Int32, cycles: UInt64)] { extras?.slowCommands ?? [] }
 }

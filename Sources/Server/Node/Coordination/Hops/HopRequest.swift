@@ -5,15 +5,17 @@ import Wire
 
 /// One request on its way to the core that owns its key.
 struct HopRequest: Sendable {
-    /// Where its bytes start in the batch.
-    var base: UInt32
-    var length: UInt32
-    /// Its arguments among the batch's ranges.
-    var firstRange: UInt32
-    var rangeCount: UInt32
+    /// Where its arguments lie in its `RequestBlock`, which sets these three.
+    var offset = 0
+    var length: UInt32 = 0
+    var argumentCount: UInt32 = 0
+    /// Where its reply ends among those of the batch.
+    var replyEnd = 0
+    var hash: KeyHash
+    /// Of a share with several answers: how many of their lengths follow its reply.
+    var answerCount: UInt32 = 0
     /// Who asked, on the origin core.
     var asker: Asker
-    var hash: KeyHash
     var command: CommandID
     var database: DatabaseIndex
     var version: RESPVersion
@@ -32,28 +34,30 @@ struct HopRequest: Sendable {
     var attachment: UInt8?
     /// Of EXEC and scripts, whose profiles do not say it, and of shares.
     var writes = false
-    /// Of a share: the first of its answers among the batch's `answerLengths`. The owner sets it.
-    var firstAnswer: UInt32 = 0
-
-    /// Where it lies in the batch's `bytes` and `ranges`.
-    var bytes: Range<Int> { Int(base)..<Int(base) + Int(length) }
-    var ranges: Range<Int> { Int(firstRange)..<Int(firstRange) + Int(rangeCount) }
+    /// Its bytes are not in the block, but in `RequestBlock.outside`.
+    var isOutside = false
+    /// Its step has said already whose writes these are.
+    var isAttributed = false
 
     /// A request without arguments: its attachment says all.
     init(_ command: CommandID, of asker: Asker, version: RESPVersion) {
-        self.init(
-            base: 0, length: 0, firstRange: 0, rangeCount: 0, asker: asker, hash: .none, command: command,
-            database: DatabaseIndex(rawValue: 0), version: version, flags: [])
+        (self.asker, self.command, self.version) = (asker, command, version)
+        (hash, database, flags) = (.none, DatabaseIndex(rawValue: 0), [])
     }
 
-    init(
-        base: UInt32, length: UInt32, firstRange: UInt32, rangeCount: UInt32, asker: Asker, hash: KeyHash,
-        command: CommandID,
-        database: DatabaseIndex, version: RESPVersion, flags: CallFlags
-    ) {
-        (self.base, self.length, self.firstRange, self.rangeCount) = (base, length, firstRange, rangeCount)
-        (self.asker, self.hash, self.command) = (asker, hash, command)
-        (self.database, self.version, self.flags) = (database, version, flags)
+    @inline(__always)
+    init(_ call: borrowing Call, of asker: Asker, version: RESPVersion) {
+        (self.asker, command, self.version) = (asker, call.command, version)
+        (hash, database, flags) = (call.hash, call.database, call.flags)
+    }
+
+    @_lifetime(copy arguments) @inline(__always)
+    func call(_ arguments: Arguments, at time: RequestTime, _ tuning: CoreTuning, random: UInt64 = 0) -> Call
+    {
+        Call(
+            command, arguments, hash: hash, database: database, now: time.now, lateMillis: time.lateMillis,
+            flags: flags, stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            random: random, maxMemory: tuning.maxMemory)
     }
 }
 

@@ -5,9 +5,9 @@ import Synchronization
 /// Unchecked because of `recipients` and `setBackMillis`, which do not change while others may read them.
 final class Fence: @unchecked Sendable {
     /// Written by the sender before the fence is complete, and read by others only afterwards.
-    var recipients: [CoreID] = []
+    @safe @exclusivity(unchecked) var recipients = ReusedList<CoreID>()
     /// The sender's `TurnClock.setBackMillis`, if the envelopes have a wave that runs at one time. Written before the first is posted.
-    var setBackMillis: Int64?
+    @safe @exclusivity(unchecked) var setBackMillis: Int64?
     /// Twice its time, plus one if it is complete. Until then the time is the earliest that it may get.
     private let state = Atomic<UInt64>(0)
     private let hasRaisedClocks = Atomic<Bool>(false)
@@ -16,7 +16,7 @@ final class Fence: @unchecked Sendable {
 
     /// Prepares it for another turn. Nobody else may hold it.
     func reset() {
-        recipients.removeAll(keepingCapacity: true)
+        recipients.removeAll()
         state.store(0, ordering: .relaxed)
         hasRaisedClocks.store(false, ordering: .relaxed)
     }
@@ -64,7 +64,7 @@ final class Fence: @unchecked Sendable {
     /// Brings the clocks of all recipients to its time. The sender does this; a recipient that is faster does it too, rather than wait.
     func raiseClocks(_ raise: (CoreID) -> Void) {
         guard !hasRaisedClocks.load(ordering: .acquiring) else { return }
-        for core in recipients { raise(core) }
+        for index in recipients.indices { raise(recipients[index]) }
         hasRaisedClocks.store(true, ordering: .releasing)
     }
 }

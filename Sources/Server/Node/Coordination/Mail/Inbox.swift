@@ -9,7 +9,7 @@ import Synchronization
 @safe
 struct Inbox: @unchecked Sendable {
     private struct Line: ~Copyable {
-        /// The address of the newest envelope, which the stack retains; 0 if there is none.
+        /// The address of the newest envelope; 0 if there is none.
         let top = Atomic<UInt>(0)
         let clock = Atomic<UInt64>(0)
         let fencedCount = Atomic<Int>(0)
@@ -24,11 +24,7 @@ struct Inbox: @unchecked Sendable {
         unsafe line.initialize(to: Line())
     }
 
-    func deallocate() {
-        var unread: [Envelope] = []
-        takeAll(into: &unread)
-        unsafe UnsafeMutableRawPointer(line).deallocate()
-    }
+    func deallocate() { unsafe UnsafeMutableRawPointer(line).deallocate() }
 
     var isEmpty: Bool { unsafe line.pointee.top.load(ordering: .sequentiallyConsistent) == 0 }
 
@@ -49,24 +45,24 @@ struct Inbox: @unchecked Sendable {
 
     /// On any core.
     func push(_ envelope: Envelope) {
-        let address = unsafe UInt(bitPattern: Unmanaged.passRetained(envelope).toOpaque())
         var top = unsafe line.pointee.top.load(ordering: .relaxed)
         while true {
-            envelope.below = top
+            envelope.below = Envelope.at(top)
             let (isPushed, found) = unsafe line.pointee.top.weakCompareExchange(
-                expected: top, desired: address, ordering: .sequentiallyConsistent)
+                expected: top, desired: envelope.address, ordering: .sequentiallyConsistent)
             if isPushed { return }
             top = found
         }
     }
 
-    /// Appends all envelopes, the newest first. On the owner.
-    func takeAll(into list: inout [Envelope]) {
-        var address = unsafe line.pointee.top.exchange(0, ordering: .sequentiallyConsistent)
-        while let pointer = unsafe UnsafeRawPointer(bitPattern: address) {
-            let envelope = unsafe Unmanaged<Envelope>.fromOpaque(pointer).takeRetainedValue()
-            address = envelope.below
-            list.append(envelope)
+    /// Empties it, on the owner. Returns the oldest envelope; `below` leads to the newer ones.
+    func takeAll() -> Envelope? {
+        var next = Envelope.at(unsafe line.pointee.top.exchange(0, ordering: .sequentiallyConsistent))
+        var oldest: Envelope?
+        while let envelope = next {
+            next = envelope.below
+            (envelope.below, oldest) = (oldest, envelope)
         }
+        return oldest
     }
 }

@@ -1,15 +1,4 @@
-import Hooks
 import Reactor
-
-/// The messages of one turn from one core to another. Owned by one core at a time; the recipient reuses it for its own mail.
-final class Envelope: @unchecked Sendable {
-    /// It stays unopened until its fence is complete.
-    var stamp: (sender: CoreID, fence: Fence?) = (CoreID(0), nil)
-    /// In reverse order: the recipient pops them.
-    var messages: [Message] = []
-    /// The address of the envelope that was posted before it; 0 if there is none. Only `Inbox` uses it.
-    var below: UInt = 0
-}
 
 /// The inbox and the doorbell of every core. Shared; built once at start.
 final class MailGrid: Sendable {
@@ -22,7 +11,15 @@ final class MailGrid: Sendable {
     }
 
     deinit {
-        for inbox in inboxes { inbox.deallocate() }
+        var unread = MailQueue()
+        for inbox in inboxes {
+            var next = inbox.takeAll()
+            while let mail = next {
+                next = mail.below
+                unread.adopt(mail, arrival: 0)
+            }
+            inbox.deallocate()
+        }
         for bell in doorbells { bell.deallocate() }
     }
 }

@@ -22,15 +22,22 @@ struct Outbox: ~Copyable {
         fileprivate init(index: Int) { self.index = index }
     }
 
-    /// A batch that is being filled. Its body is stored inline meanwhile, to avoid the run-time check of a class access for each request.
-    struct OpenBatch: ~Copyable {
+    /// What has gathered in a lane.
+    private struct Tray: ~Copyable {
+        /// The batch that is being filled. Its body is stored here meanwhile, so that adding a request counts no reference.
         var batch: HopBatch?
         var body = HopBatch.Body()
         var timeOfHolders: RequestTime?
+        /// The messages to post, oldest first.
+        var mail = MailQueue()
+        /// The lane's core is listed in `recipients`.
+        var isRecipient = false
+        /// All its mail of this turn can wait until it wakes for another reason.
+        var isQuiet = false
 
-        var isOpen: Bool { !body.isEmpty }
-        var hasRoom: Bool {
-            body.requests.count < HopBatch.requestsMax && body.bytes.count < HopBatch.bytesWorthAnother
+        @inline(__always) var isOpen: Bool { !body.isEmpty }
+        @inline(__always) var hasRoom: Bool {
+            body.requests.count < HopBatch.requestsMax && body.requests.byteCount < HopBatch.bytesWorthAnother
                 && !body.isAdopting
         }
     }
@@ -39,32 +46,26 @@ struct Outbox: ~Copyable {
     /// This core's own part of its wave. It takes its place among other cores' fenced mail, so the turn needs a fence.
     let ownLane: Lane
     /// By lane. The locking lanes are added when they are first used.
-    private var open = UniqueArray<OpenBatch>()
+    private var open = UniqueArray<Tray>()
     /// The cores whose locking lanes are in use.
     private(set) var lockingCores: [CoreID] = []
-    /// Per core: messages to post, oldest first.
-    private var queued: [[Message]]
-    /// Mail to oneself that has to take its place among other cores' fenced mail.
-    private var ownOrdered: [Message] = []
-    /// A reused empty list for `takeOwn`.
-    var spare: [Message] = []
+    var spare = SpareEnvelopes()
     /// Batches that came back, to be filled again.
-    private var pool: [HopBatch] = []
-    private var smallPool: [HopBatch] = []
-    /// Cores with something open or queued, each once.
-    private var recipients: [CoreID] = []
-    private var isRecipient: [Bool]
-    /// Per core: all its mail of this turn can wait until it wakes for another reason.
-    private var isQuiet: [Bool]
+    private var pool = UniqueArray<HopBatch>()
+    private var smallPool = UniqueArray<HopBatch>()
+    /// The other cores with something open or queued, each once, and how many messages they have.
+    private var recipients = ReusedList<CoreID>()
+    private var messageCount = 0
     /// The other cores that got the mail that was published last, and have to be woken for it.
-    private(set) var posted: [CoreID] = []
+    private(set) var posted = ReusedList<CoreID>()
 
     /// A large request that need not be copied, and the batch that has taken it.
     var offered: BytesIdentity?
     private var adopter: (batch: HopBatch, lane: Lane)?
 
     /// Batches kept for reuse. Each transaction under way and each request that waits for a lock has a small one of its own.
-    static let (pooledMax, smallPooledMax) = (64, 1024)
+    private static var pooledMax: Int { 64 }
+    private static var smallPooledMax: Int { 1024 }
     private static var smallBytesMax: Int { 1024 }
     /// What the batches in the pools hold, and may hold. `maxmemory` does not count it.
     private var pooledBytes = 0
@@ -72,14 +73,11 @@ struct Outbox: ~Copyable {
 
     init(id: CoreID, coreCount: Int) {
         self.id = id
-        queued = Array(repeating: [], count: coreCount)
-        isRecipient = Array(repeating: false, count: coreCount)
-        isQuiet = isRecipient
         ownLane = Lane(index: coreCount)
-        for _ in 0...coreCount { open.append(OpenBatch()) }
+        for _ in 0...coreCount { open.append(Tray()) }
     }
 
-    var isEmpty: Bool { recipients.isEmpty && ownOrdered.isEmpty && open[ownLane.index].batch == nil }
+    @inline(__always) var isEmpty: Bool { recipients.isEmpty && !hasMail(for: id) && !hasMail(in: ownLane) }
 
     /// The open batch of a lane.
     subscript(lane: Lane) -> HopBatch.Body {
@@ -90,7 +88,7 @@ struct Outbox: ~Copyable {
     /// The lane for a core's part of the `LockingWave`. It has one batch, whatever its size.
     mutating func lockingLane(of core: CoreID) -> Lane {
         let lane = Lane(index: ownLane.index + 1 + core.index)
-        while open.count <= lane.index { open.append(OpenBatch()) }
+        while open.count <= lane.index { open.append(Tray()) }
         if open[lane.index].batch == nil {
             beginBatch(in: lane, timeOfHolders: nil)
             lockingCores.append(core)
@@ -110,15 +108,27 @@ struct Outbox: ~Copyable {
     }
 
     /// Adds a request to the batch of a lane.
-    mutating func request(_ call: borrowing Call, of asker: Asker, version: RESPVersion, in lane: Lane) {
-        guard offered == nil || offered != BytesIdentity(call.arguments.bytes) || lane.index > ownLane.index
-        else {
-            beginBatch(in: lane, timeOfHolders: call.timeOfHolders)
-            (offered, adopter) = (nil, open[lane.index].batch.map { ($0, lane) })
-            return open[lane.index].body.append(adopting: call, from: asker, version: version)
-        }
+    @inline(__always)
+    mutating func append(_ request: HopRequest, _ call: borrowing Call, in lane: Lane) {
+        if offered != nil, adopts(request, call, in: lane) { return }
         openBatch(in: lane, timeOfHolders: call.timeOfHolders)
-        open[lane.index].body.append(call, from: asker, version: version)
+        open[lane.index].body.requests.append(request, call.arguments)
+    }
+
+    mutating func request(_ call: borrowing Call, of asker: Asker, version: RESPVersion, in lane: Lane) {
+        append(HopRequest(call, of: asker, version: version), call, in: lane)
+    }
+
+    /// Gives the `offered` request a batch of its own. False for any other request.
+    @inline(never)
+    private mutating func adopts(_ request: HopRequest, _ call: borrowing Call, in lane: Lane) -> Bool {
+        guard offered == BytesIdentity(call.arguments.bytes), lane.index <= ownLane.index else {
+            return false
+        }
+        beginBatch(in: lane, timeOfHolders: call.timeOfHolders)
+        (offered, adopter) = (nil, open[lane.index].batch.map { ($0, lane) })
+        open[lane.index].body.append(adopting: request, call.arguments)
+        return true
     }
 
     /// If a batch has taken the `offered` request, it gets the buffer in which that lies. What follows the request stays with the caller.
@@ -126,9 +136,8 @@ struct Outbox: ~Copyable {
         offered = nil
         guard let (batch, lane) = adopter.take() else { return false }
         seal(lane)
-        batch.body.bytes.append(buffer.bytes.from(request.upperBound))
-        swap(&buffer, &batch.body.bytes)
-        batch.body.requests[0].base = UInt32(request.lowerBound)
+        let rest = ByteBuffer(buffer.bytes.from(request.upperBound))
+        batch.body.requests.outside = RequestBytes(exchange(&buffer, with: rest), from: request.lowerBound)
         return true
     }
 
@@ -155,7 +164,8 @@ struct Outbox: ~Copyable {
         request(
             call, of: .connection(script.caller, ticket: script.ticket), version: script.version, in: lane)
         open[lane.index].body.attach(.script(script))
-        if !sharesBatch || open[lane.index].body.attachments.count >= 64 { seal(lane) }
+        let last = open[lane.index].body.requests.count - 1
+        if !sharesBatch || open[lane.index].body.requests[last].attachment ?? 0 >= 63 { seal(lane) }
     }
 
     /// Adds a request with another first argument.
@@ -164,7 +174,8 @@ struct Outbox: ~Copyable {
         in lane: Lane
     ) {
         openBatch(in: lane, timeOfHolders: call.timeOfHolders)
-        open[lane.index].body.append(call, replacingFirst: replacement, from: asker, version: version)
+        open[lane.index].body.requests.append(
+            HopRequest(call, of: asker, version: version), call.arguments, replacingFirst: replacement)
     }
 
     /// Makes sure that the batch of a lane can take a share of a wave, which must be added next.
@@ -189,6 +200,7 @@ struct Outbox: ~Copyable {
     }
 
     /// A batch to fill.
+    @inline(__always)
     mutating func emptyBatch() -> HopBatch {
         guard let batch = pool.popLast() else { return smallBatch(for: id) }
         pooledBytes &-= batch.body.capacity
@@ -218,39 +230,41 @@ struct Outbox: ~Copyable {
         let batch = emptyBatch()
         batch.timeOfHolders = timeOfHolders
         swap(&batch.body, &open[lane.index].body)
-        open[lane.index].batch = batch
+        open[lane.index].batch = consume batch
         open[lane.index].timeOfHolders = timeOfHolders
         if lane.index < ownLane.index { address(CoreID(lane.index)) }
     }
 
     /// Queues a message behind what was said to `recipient` before.
-    mutating func post(_ message: Message, to recipient: CoreID) {
+    mutating func post(_ message: consuming Message, to recipient: CoreID) {
         seal(Lane(recipient))
-        queued[recipient.index].append(message)
+        open[recipient.index].mail.append(message, &spare)
         address(recipient)
     }
 
     /// Queues a message that only frees memory. A sleeping core is not woken for it.
     mutating func postQuietly(_ message: Message, to recipient: CoreID) {
-        let wasQuiet = isQuiet[recipient.index] || !isRecipient[recipient.index]
+        let wasQuiet = open[recipient.index].isQuiet || !open[recipient.index].isRecipient
         post(message, to: recipient)
-        isQuiet[recipient.index] = wasQuiet
+        open[recipient.index].isQuiet = wasQuiet
     }
 
     /// Queues a message ahead of all that has not been posted to `recipient` yet.
     mutating func postFirst(_ message: Message, to recipient: CoreID) {
-        queued[recipient.index].insert(message, at: 0)
+        open[recipient.index].mail.insertFirst(message, &spare)
         address(recipient)
     }
 
     /// Closes the open batch of a lane: what follows travels behind it.
+    @inline(__always)
     private mutating func seal(_ lane: Lane) {
+        if open[lane.index].batch != nil { queueBatch(of: lane) }
+    }
+
+    @inline(never)
+    private mutating func queueBatch(of lane: Lane) {
         guard let batch = close(lane) else { return }
-        if lane == ownLane {
-            ownOrdered.append(.requests(batch))
-        } else {
-            queued[lane.index].append(.requests(batch))
-        }
+        open[lane.index].mail.append(.requests(consume batch), &spare)
     }
 
     @inline(__always)
@@ -264,71 +278,71 @@ struct Outbox: ~Copyable {
     mutating func postInOrder(_ message: Message, to recipient: CoreID) {
         guard recipient == id else { return post(message, to: recipient) }
         seal(ownLane)
-        ownOrdered.append(message)
+        open[ownLane.index].mail.append(message, &spare)
     }
 
-    /// Exchanges this core's mail to itself for an empty list.
-    mutating func takeOwn(into messages: inout [Message]) {
+    /// Takes this core's mail to itself.
+    mutating func takeOwn() -> MailQueue {
         seal(Lane(id))
-        swap(&messages, &queued[id.index])
+        return exchange(&open[id.index].mail, with: MailQueue())
     }
 
     /// Whether something is queued for a core.
-    func hasMail(for recipient: CoreID) -> Bool {
-        open[recipient.index].isOpen || !queued[recipient.index].isEmpty
+    @inline(__always)
+    func hasMail(for recipient: CoreID) -> Bool { hasMail(in: Lane(recipient)) }
+
+    @inline(__always)
+    private func hasMail(in lane: Lane) -> Bool {
+        open[lane.index].batch != nil || !open[lane.index].mail.isEmpty
     }
 
-    /// Posts the turn's mail, fills `posted`, and returns the number of messages for other cores. Mail to oneself stays addressed:
-    /// it is worked off in the next turn, which must not sleep before.
+    /// Posts the turn's mail, fills `posted`, and returns the number of messages for other cores. Mail to oneself stays: it is worked
+    /// off in the next turn, which must not sleep before.
     mutating func publish(through office: inout PostOffice) -> Int {
         precondition(adopter == nil, "a batch has its bytes before it is posted")
-        var count = 0
-        for recipient in recipients where recipient != id {
+        for position in recipients.indices {
+            let recipient = recipients[position]
             seal(Lane(recipient))
-            count += queued[recipient.index].count
-            office.post(&queued[recipient.index], to: recipient)
+            office.post(&open[recipient.index].mail, to: recipient)
         }
-        seal(ownLane)
-        if !ownOrdered.isEmpty {
+        if hasMail(in: ownLane) {
+            seal(ownLane)
             // It must not overtake what this core has told itself before.
-            seal(Lane(id))
-            queued[id.index] += ownOrdered
-            ownOrdered.removeAll(keepingCapacity: true)
-            office.post(&queued[id.index], to: id)
+            var mail = takeOwn()
+            mail.append(&open[ownLane.index].mail)
+            office.post(&mail, to: id)
         }
-        office.completeFence()
-        posted.removeAll(keepingCapacity: true)
+        office.completeFence(&spare)
+        posted.removeAll()
         while let core = recipients.popLast() {
-            isRecipient[core.index] = false
-            if core != id, !isQuiet[core.index] { posted.append(core) }
+            open[core.index].isRecipient = false
+            if !open[core.index].isQuiet { posted.append(core) }
         }
-        if hasMail(for: id) { address(id) }
-        return count
-    }
-
-    /// All mail to oneself has been worked off.
-    mutating func forgetSelf() {
-        guard isRecipient[id.index] else { return }
-        isRecipient[id.index] = false
-        recipients.removeAll { $0 == id }
+        return exchange(&messageCount, with: 0)
     }
 
     /// Keeps a batch whose replies have been delivered, for reuse.
     mutating func recycle(_ batch: HopBatch) {
-        precondition(batch.timeHold == nil, "a batch that has waited has ended its hold on the time")
-        (batch.waveTime, batch.timeOfHolders) = (nil, nil)
-        let isSmall = batch.body.capacity <= Self.smallBytesMax
-        guard isSmall ? smallPool.count < Self.smallPooledMax : pool.count < Self.pooledMax else { return }
+        assert(batch.timeHold == nil && batch.waveTime == nil, "a batch that has waited has ended its wait")
+        batch.timeOfHolders = nil
         batch.body.reset()
-        guard case let bytes = pooledBytes &+ batch.body.capacity, bytes <= pooledBytesMax else { return }
-        pooledBytes = bytes
+        let capacity = batch.body.capacity
+        let isSmall = capacity <= Self.smallBytesMax
+        guard isSmall ? smallPool.count < Self.smallPooledMax : pool.count < Self.pooledMax,
+            pooledBytes &+ capacity <= pooledBytesMax
+        else { return }
+        pooledBytes &+= capacity
         if isSmall { smallPool.append(batch) } else { pool.append(batch) }
     }
 
+    /// A core gets one more message.
+    @inline(__always)
     private mutating func address(_ recipient: CoreID) {
-        isQuiet[recipient.index] = false
-        guard !isRecipient[recipient.index] else { return }
-        isRecipient[recipient.index] = true
+        guard recipient != id else { return }
+        messageCount &+= 1
+        open[recipient.index].isQuiet = false
+        guard !open[recipient.index].isRecipient else { return }
+        open[recipient.index].isRecipient = true
         recipients.append(recipient)
     }
 }

@@ -1,3 +1,4 @@
+import BasicContainers
 import Hooks
 import Reactor
 
@@ -34,20 +35,18 @@ struct PostOffice: ~Copyable {
         let waveMillis: Int64?
     }
 
-    /// An envelope that has been taken out of the inbox. Its fields are copied here, because each access to a field of a class is checked at
-    /// run time.
-    private struct Received {
-        let envelope: Envelope
-        let sender: CoreID
-        let fence: Fence?
-        /// Counts the envelopes that this core has taken out of its inbox.
-        let arrival: UInt64
+    /// What this core keeps for each core, itself included.
+    private struct Peer: ~Copyable {
+        let inbox: Inbox
+        let doorbell: Doorbell
+        /// Its mail that has been taken out of the inbox, oldest first.
+        var received = MailQueue()
+        /// Whether it is listed in `senders`, and in `unfenced`.
+        var isSender = false
+        var isUnfenced = false
     }
 
-    /// Envelopes kept for reuse, and how many messages such a one may have room for.
-    private static let spareEnvelopesMax = 256
-    private static let spareMessagesMax = 256
-    private static let fencesKept = 8
+    private static var fencesKept: Int { 8 }
 
     let id: CoreID
     /// Whether this turn ends with a fence.
@@ -58,87 +57,88 @@ struct PostOffice: ~Copyable {
     private var (millis, setBackMillis): (Int64, Int64) = (0, 0)
     /// What `noteGate` was told last.
     private var hasWaitingAtGate = false
-    private let inboxes: [Inbox]
-    private let doorbells: [Doorbell]
+    private let inbox: Inbox
+    private var peers = UniqueArray<Peer>()
     /// Keeps the inboxes and doorbells alive.
     private let grid: MailGrid
-    private var spareEnvelopes: [Envelope] = []
 
     /// This turn's fence, from its first envelope on.
     private var fence: Fence?
     /// The fences of earlier turns. One that no recipient holds any more is reused.
-    private var earlierFences: [Fence] = []
+    private var earlierFences = UniqueArray<Fence>()
     private var lastFenceTime: UInt64 = 0
     /// The cores that have had requests since the last fence, each once.
-    private var unfenced: [CoreID] = []
-    private var isUnfenced: [Bool]
+    private var unfenced = ReusedList<CoreID>()
 
-    /// By sender: what has been taken out of the inbox, oldest first.
-    private var queues: [[Received]]
     /// The senders whose queue may hold something, each once, in the order in which they are served.
-    private var senders: [CoreID] = []
-    private var isSender: [Bool]
-    private var incoming: [Envelope] = []
+    private var senders = ReusedList<CoreID>()
+    /// Counts how often mail of one sender and turn has been taken out of the inbox.
     private var arrivals: UInt64 = 0
     /// Envelopes that arrived before this one can only have been caused by fences that are in `due` or done.
     private var firstUnchecked: UInt64 = 0
     /// Fenced envelopes that are not in `due` yet.
-    private var fenced: [Received] = []
-    /// The fenced envelopes that may be opened, with the next one at the end.
-    private var due: [Due] = []
+    private var fenced = ReusedList<Envelope>()
+    /// The fenced envelopes that may be opened, in their order. Those before `nextDue` are done.
+    private var due = ReusedList<Due>()
+    private var nextDue = 0
 
     init(id: CoreID, grid: MailGrid) {
-        self.id = id
-        self.grid = grid
-        inboxes = grid.inboxes
-        doorbells = grid.doorbells
-        isUnfenced = Array(repeating: false, count: inboxes.count)
-        isSender = isUnfenced
-        queues = Array(repeating: [], count: inboxes.count)
+        (self.id, self.grid, inbox) = (id, grid, grid.inboxes[id.index])
+        for (inbox, doorbell) in zip(grid.inboxes, grid.doorbells) {
+            peers.append(Peer(inbox: inbox, doorbell: doorbell))
+        }
     }
 
     // MARK: Sending
 
-    /// Posts a turn's messages for one core, which may be this one, and empties `messages`. `completeFence` follows the last call
-    /// of a turn.
-    mutating func post(_ messages: inout [Message], to recipient: CoreID) {
-        let envelope = spareEnvelopes.popLast() ?? Envelope()
-        if needsFence {
-            let fence = openFence()
-            fence.recipients.append(recipient)
-            inboxes[recipient.index].countFenced(1)
-            isUnfenced[recipient.index] = false
-        } else if !isUnfenced[recipient.index], !messages.allSatisfy(\.isReplies) {
-            isUnfenced[recipient.index] = true
+    /// Posts a turn's mail for one core, which may be this one, and empties `mail`. `completeFence` follows the last call of a turn.
+    @inline(__always)
+    mutating func post(_ mail: inout MailQueue, to recipient: CoreID) {
+        if !needsFence, !peers[recipient.index].isUnfenced, !mail.hasOnlyReplies {
+            peers[recipient.index].isUnfenced = true
             unfenced.append(recipient)
         }
-        envelope.stamp = (id, needsFence ? fence : nil)
-        messages.reverse()
-        swap(&messages, &envelope.messages)
-        inboxes[recipient.index].push(envelope)
+        guard let first = mail.release() else { return }
+        first.sender = id
+        if needsFence { fence(first, for: recipient) }
+        peers[recipient.index].inbox.push(first)
+    }
+
+    private mutating func fence(_ envelope: Envelope, for recipient: CoreID) {
+        let fence = fence ?? openFence()
+        fence.recipients.append(recipient)
+        envelope.setFence(fence)
+        peers[recipient.index].inbox.countFenced(1)
+        peers[recipient.index].isUnfenced = false
     }
 
     /// Lets the recipients open this turn's envelopes, if it needs a fence.
-    mutating func completeFence() {
+    mutating func completeFence(_ spare: inout SpareEnvelopes) {
         guard needsFence else { return }
         while let core = unfenced.popLast() {
-            var nothing: [Message] = []
-            if isUnfenced[core.index] { post(&nothing, to: core) }
+            guard peers[core.index].isUnfenced else { continue }
+            var nothing = MailQueue()
+            nothing.append(nil, &spare)
+            post(&nothing, to: core)
         }
         (needsFence, hasTimedWave) = (false, false)
         guard let fence = fence.take() else { return }
         var latest = max(lastFenceTime, Fence.time(atMillis: millis))
-        for core in fence.recipients { latest = max(latest, inboxes[core.index].clock) }
-        lastFenceTime = fence.complete(notBefore: latest + 1)
-        fence.raiseClocks { inboxes[$0.index].raiseClock(to: lastFenceTime) }
+        for index in fence.recipients.indices {
+            latest = max(latest, peers[fence.recipients[index].index].inbox.clock)
+        }
+        let time = fence.complete(notBefore: latest + 1)
+        lastFenceTime = time
+        fence.raiseClocks { peers[$0.index].inbox.raiseClock(to: time) }
         if earlierFences.count < Self.fencesKept { earlierFences.append(fence) }
     }
 
+    @inline(never)
     private mutating func openFence() -> Fence {
-        if let fence { return fence }
         var index = 0
         while index < earlierFences.count, !isKnownUniquelyReferenced(&earlierFences[index]) { index += 1 }
-        let opened = index < earlierFences.count ? earlierFences.remove(at: index) : Fence()
+        if index < earlierFences.count { earlierFences.swapAt(index, earlierFences.count - 1) }
+        let opened = index < earlierFences.count ? earlierFences.removeLast() : Fence()
         opened.reset()
         opened.setBackMillis = hasTimedWave ? setBackMillis : nil
         fence = opened
@@ -146,10 +146,11 @@ struct PostOffice: ~Copyable {
     }
 
     /// Whether mail lies in a core's inbox.
-    func hasMail(for core: CoreID) -> Bool { !inboxes[core.index].isEmpty }
+    func hasMail(for core: CoreID) -> Bool { !peers[core.index].inbox.isEmpty }
 
     /// Whether a core sleeps and has to be woken.
-    func mustWake(_ core: CoreID) -> Bool { doorbells[core.index].claim() }
+    @inline(__always)
+    func mustWake(_ core: CoreID) -> Bool { peers[core.index].doorbell.claim() }
 
     // MARK: Receiving
 
@@ -175,16 +176,16 @@ struct PostOffice: ~Copyable {
     /// to run; all that come later have this millisecond or a later one.
     mutating func announce(millis wanted: Int64, setBack: Int64) -> Int64? {
         (millis, setBackMillis) = (wanted + setBack, setBack)
-        inboxes[id.index].raiseClock(to: Fence.time(atMillis: millis))
+        inbox.raiseClock(to: Fence.time(atMillis: millis))
         guard !isEmpty else { return nil }
         fetch()
         var earliest = dueWaveMillis
-        for envelope in fenced {
-            guard let fence = envelope.fence,
-                let time = fence.time(orPostponePast: Fence.time(atMillis: millis)),
-                let wave = fence.waveMillis(at: time)
-            else { continue }
-            earliest = min(earliest ?? wave, wave)
+        let limit = Fence.time(atMillis: millis)
+        for index in fenced.indices {
+            let wave = fenced[index].withFence { fence in
+                fence.time(orPostponePast: limit).flatMap(fence.waveMillis)
+            }
+            if let wave { earliest = min(earliest ?? wave, wave) }
         }
         return earliest
     }
@@ -194,47 +195,53 @@ struct PostOffice: ~Copyable {
     mutating func noteGate(hasWaiting: Bool) {
         guard hasWaiting != hasWaitingAtGate else { return }
         hasWaitingAtGate = hasWaiting
-        inboxes[id.index].countFenced(hasWaiting ? 1 : -1)
+        inbox.countFenced(hasWaiting ? 1 : -1)
     }
 
     /// A core's `Inbox.fencedCount`. Later fences get this millisecond of the wall clock or a later one, since their senders count their
     /// envelopes before they read the clock.
     func fencedCount(on core: CoreID, afterRaisingTo wanted: Int64) -> Int {
-        inboxes[core.index].raiseClock(to: Fence.time(atMillis: wanted + setBackMillis))
-        return inboxes[core.index].fencedCount
+        peers[core.index].inbox.raiseClock(to: Fence.time(atMillis: wanted + setBackMillis))
+        return peers[core.index].inbox.fencedCount
     }
 
     /// The millisecond of the wave that is being opened, or of the next one that is due.
     @inline(__always) var dueWaveMillis: Int64? {
-        due.isEmpty ? nil : due.last { $0.waveMillis != nil }?.waveMillis
+        for index in nextDue..<due.count {
+            if let millis = due[index].waveMillis { return millis }
+        }
+        return nil
     }
 
     @inline(__always) var hasDue: Bool { !due.isEmpty }
 
     /// The next message that must be handled before all others, and before the requests of this core's clients.
-    mutating func takeDue() -> Message? {
-        while let next = due.last {
-            guard let head = queues[next.sender.index].first, head.arrival <= next.arrival else {
-                due.removeLast()
-                inboxes[id.index].countFenced(-1)
-                continue
+    mutating func takeDue(_ spare: inout SpareEnvelopes) -> Message? {
+        while nextDue < due.count {
+            let (sender, arrival) = (due[nextDue].sender.index, due[nextDue].arrival)
+            if let head = peers[sender].received.first, head.arrival <= arrival {
+                if let message = peers[sender].received.open(&spare) { return message }
+            } else {
+                nextDue &+= 1
+                inbox.countFenced(-1)
             }
-            if let message = pop(from: next.sender) { return message }
         }
+        due.removeAll()
+        nextDue = 0
         return nil
     }
 
     /// The next message of a core, or another core's that must be handled before it. Nil if that core has none.
-    mutating func take(from sender: CoreID) -> Message? {
-        if let message = takeDue() { return message }
-        guard let head = queues[sender.index].first, head.fence == nil, head.arrival < firstUnchecked else {
-            return nil
-        }
-        return pop(from: sender)
+    @inline(__always)
+    mutating func take(from sender: CoreID, _ spare: inout SpareEnvelopes) -> Message? {
+        if hasDue, let message = takeDue(&spare) { return message }
+        guard let head = peers[sender.index].received.first, !head.hasFence, head.arrival < firstUnchecked
+        else { return nil }
+        return peers[sender.index].received.open(&spare)
     }
 
     /// No mail is waiting.
-    var isEmpty: Bool { senders.isEmpty && inboxes[id.index].isEmpty }
+    var isEmpty: Bool { senders.isEmpty && inbox.isEmpty }
 
     /// How many cores have mail here.
     var senderCount: Int { senders.count }
@@ -246,22 +253,23 @@ struct PostOffice: ~Copyable {
     mutating func rotateSenders(by count: Int) {
         for position in 0..<count {
             let sender = senders[position]
-            if queues[sender.index].isEmpty { isSender[sender.index] = false } else { senders.append(sender) }
+            peers[sender.index].isSender = !peers[sender.index].received.isEmpty
+            if peers[sender.index].isSender { senders.append(sender) }
         }
         senders.removeFirst(count)
     }
 
     private mutating func fetch() {
-        guard !inboxes[id.index].isEmpty else { return }
-        inboxes[id.index].takeAll(into: &incoming)
-        while let envelope = incoming.popLast() {
-            let (sender, fence) = exchange(&envelope.stamp, with: (id, nil))
-            let received = Received(envelope: envelope, sender: sender, fence: fence, arrival: arrivals)
-            arrivals += 1
-            if fence != nil { fenced.append(received) }
-            queues[sender.index].append(received)
-            guard !isSender[sender.index] else { continue }
-            isSender[sender.index] = true
+        guard !inbox.isEmpty else { return }
+        var next = inbox.takeAll()
+        while let first = next {
+            next = first.below
+            let sender = first.sender
+            if first.hasFence { fenced.append(first) }
+            peers[sender.index].received.adopt(first, arrival: arrivals)
+            arrivals &+= 1
+            guard !peers[sender.index].isSender else { continue }
+            peers[sender.index].isSender = true
             senders.append(sender)
         }
     }
@@ -269,42 +277,44 @@ struct PostOffice: ~Copyable {
     /// Moves the envelopes of complete fences to `due`.
     private mutating func orderFenced() {
         var limit: UInt64 = 0
-        for envelope in fenced { limit = max(limit, envelope.fence?.time ?? 0) }
+        for index in fenced.indices { limit = max(limit, fenced[index].withFence { $0.time ?? 0 }) }
         guard limit > 0 else { return }
-        inboxes[id.index].raiseClock(to: limit)
+        inbox.raiseClock(to: limit)
         // Whoever posts from here on sees that clock.
         fetch()
         var kept = 0
         for index in fenced.indices {
             let envelope = fenced[index]
-            if let fence = envelope.fence, let time = fence.time(orPostponePast: limit), time <= limit {
-                fence.raiseClocks { inboxes[$0.index].raiseClock(to: time) }
-                due.append(
-                    Due(
-                        time: time, sender: envelope.sender, arrival: envelope.arrival,
-                        waveMillis: fence.waveMillis(at: time)))
+            let placed = envelope.withFence { fence -> Due? in
+                guard let time = fence.time(orPostponePast: limit), time <= limit else { return nil }
+                fence.raiseClocks { peers[$0.index].inbox.raiseClock(to: time) }
+                return Due(
+                    time: time, sender: envelope.sender, arrival: envelope.arrival,
+                    waveMillis: fence.waveMillis(at: time))
+            }
+            if let placed {
+                envelope.dropFence()
+                insert(placed)
             } else {
-                fenced.swapAt(kept, index)
-                kept += 1
+                fenced[kept] = envelope
+                kept &+= 1
             }
         }
-        fenced.removeLast(fenced.count - kept)
-        if due.count > 1 { due.sort { ($0.time, $0.sender.index) > ($1.time, $1.sender.index) } }
+        fenced.truncate(to: kept)
     }
 
-    /// The next message of the envelope at the head of its queue; nil if it came empty.
-    private mutating func pop(from sender: CoreID) -> Message? {
-        func next(of messages: inout [Message]) -> (Message?, left: Int, room: Int) {
-            (messages.popLast(), messages.count, messages.capacity)
+    /// Most mail arrives in the order of its times, so an entry seldom moves far.
+    @inline(__always)
+    private mutating func insert(_ entry: Due) {
+        var place = due.count
+        due.append(entry)
+        while place > nextDue, case let before = due[place &- 1],
+            (before.time, before.sender.index) > (entry.time, entry.sender.index)
+        {
+            due[place] = before
+            place &-= 1
         }
-        let envelope = queues[sender.index][0].envelope
-        let (message, left, room) = next(of: &envelope.messages)
-        guard left == 0 else { return message }
-        queues[sender.index].removeFirst()
-        if spareEnvelopes.count < Self.spareEnvelopesMax, room <= Self.spareMessagesMax {
-            spareEnvelopes.append(envelope)
-        }
-        return message
+        due[place] = entry
     }
 
     // MARK: Sleeping
@@ -312,15 +322,15 @@ struct PostOffice: ~Copyable {
     /// Announces that this core is about to sleep. Returns false if mail has come: then it must not. The sender of an envelope
     /// that cannot be opened yet rings after its fence.
     mutating func mayFallAsleep() -> Bool {
-        doorbells[id.index].announceSleep()
+        peers[id.index].doorbell.announceSleep()
         fetch()
-        for sender in senders {
-            guard let head = queues[sender.index].first else { continue }
-            if head.fence == nil || head.fence?.time != nil { return false }
+        for position in senders.indices {
+            guard let head = peers[senders[position].index].received.first else { continue }
+            if !head.hasFence || head.withFence({ $0.time != nil }) { return false }
         }
         return true
     }
 
     /// The core is awake.
-    func wokeUp() { doorbells[id.index].announceAwake() }
+    func wokeUp() { peers[id.index].doorbell.announceAwake() }
 }

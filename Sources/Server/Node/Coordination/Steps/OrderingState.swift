@@ -47,9 +47,9 @@ struct OrderingState: ~Copyable {
     // The rest is memory that every step needs for a moment. What is lent out is missing here meanwhile, so steps may nest.
     var split = KeySplit()
     var execShares = ExecShares()
-    var merge = ReplyMerge()
+    /// The lengths of the answers to the shares that are being served.
+    var answerLengths = ReusedList<Int>()
     private var keys: [Locks.Key] = []
-    private var ranges: [ArgumentRange] = []
     private var writer = ReplyWriter(version: .v2)
 
     init(inbox: Inbox) { holds = TimeHolds(inbox: inbox) }
@@ -74,21 +74,6 @@ struct OrderingState: ~Copyable {
         swap(&list, &keys)
     }
 
-    /// The arguments of one part of a step.
-    mutating func borrowRanges(of part: Part, in request: RequestCopy, keyStride: Int)
-        -> [ArgumentRange]
-    {
-        var list: [ArgumentRange] = []
-        swap(&list, &ranges)
-        request.listRanges(ofKeys: part.keyIndices, step: keyStride, in: &list)
-        return list
-    }
-
-    mutating func giveBack(_ list: inout [ArgumentRange]) {
-        list.removeAll(keepingCapacity: list.capacity <= Self.elementsKept)
-        swap(&list, &ranges)
-    }
-
     /// An empty writer.
     mutating func borrowWriter(version: RESPVersion) -> ReplyWriter {
         var lent = ReplyWriter(version: version)
@@ -97,7 +82,7 @@ struct OrderingState: ~Copyable {
     }
 
     mutating func giveBack(_ lent: inout ReplyWriter) {
-        lent.buffer.removeAll(keepingCapacity: lent.buffer.capacity <= ReplyMerge.bytesKept)
+        lent.buffer.removeAll(keepingCapacity: lent.buffer.capacity <= 16 << 10)
         swap(&lent.buffer, &writer.buffer)
     }
 }

@@ -36,8 +36,6 @@ final class Part: @unchecked Sendable {
     var images: [(index: Int, image: KeyImage)] = []
     /// What it has to write.
     var writes: [KeyWrite] = []
-    /// This shard's reply.
-    var reply: [UInt8] = []
     /// The error that it was refused with, or the first one of a replica's round.
     var error: String?
     /// Of a locking wave: the divided commands that have changed the shard.
@@ -48,16 +46,10 @@ final class Part: @unchecked Sendable {
     var cycles: UInt64 = 0
     /// How many of `writes` have stored something; nil before they have been tried.
     var stores: Int?
-    /// Of an MSET: what its keys held before, until that is settled.
-    var replaced: [Replaced] = []
-    /// Its shares of the MSETs, for their keyspace events. Empty if there are no such events.
-    var announced: [(request: RequestCopy, database: DatabaseIndex)] = []
     /// Bytes that came here from another shard, which removes them in the next round.
     var bytesMoved = 0
     /// Who receives this core's writes, as of the moment when it got its keys; empty if they go into no block.
     var audience = Journal.Audience()
-    /// It has changed its shard and left it to the origin to record the whole command, once.
-    var needsVerbatimRecord = false
     /// Whether `writes` stores a value; and the error if a memory limit has left no room for it.
     var hasResult: Bool { writes.contains { if case .store = $0.change { true } else { false } } }
     var refusal: String?

@@ -7,8 +7,6 @@ import Scripting
 
 /// What a step does with its keys.
 enum Work {
-    /// Each shard runs the command on its own keys: FLUSHALL, or an MSET or DEL that cannot travel in a wave.
-    case split(StepCommand)
     /// Data flows between the keys, by way of the origin: SINTERSTORE, SORT.
     case planned(StepCommand, Planning)
     /// Such commands with keys on two shards, which travel from one to the other: LMOVE, RENAME.
@@ -27,7 +25,8 @@ enum Work {
 
     var command: StepCommand? {
         switch self {
-        case .split(let command), .planned(let command, _): command
+        case .planned(let command, _): command
+        case .wave(let wave): wave.command
         default: nil
         }
     }
@@ -43,7 +42,6 @@ enum Work {
     func dependence(partCount: Int) -> Dependence {
         let independent = partCount == 1 ? Dependence.alone : .independent
         switch self {
-        case .split(let command): if case .eachKey = command.route { return independent }
         case .wave(let wave): if partCount == 1 || !wave.awaitsAllLocks { return independent }
         case .round: return independent
         case .planned: return .planned
@@ -56,7 +54,7 @@ enum Work {
     /// A client has asked for it, who can be given BUSY instead.
     var isRefusable: Bool {
         switch self {
-        case .split, .relay, .wave: true
+        case .relay, .wave: true
         case .planned(_, let planning): planning.retried == nil
         case .hold(let hold):
             hold.transaction.map { !$0.isReplayed && !$0.changesNode } ?? (hold.script != nil)
@@ -65,29 +63,17 @@ enum Work {
     }
 
     /// Its parts write as soon as they have their keys, in a way that cannot be taken back.
-    var writesAtOnce: Bool {
-        switch self {
-        case .split(let command): command.id == .del || command.id == .unlink
-        case .wave(let wave): !wave.awaitsAllLocks
-        default: false
-        }
-    }
+    var writesAtOnce: Bool { if case .wave(let wave) = self { !wave.awaitsAllLocks } else { false } }
 }
 
-/// The command whose arguments are a step's `request`.
+/// The command of a step that has only one.
 struct StepCommand {
     let id: CommandID
     let route: Route
     let database: DatabaseIndex
-    /// Arguments from one key to the next.
-    let keyStride: Int
-
-    init(_ id: CommandID, _ profile: CommandProfile, in database: DatabaseIndex) {
-        (self.id, route, self.database, keyStride) = (id, profile.route, database, Int(profile.keys.step))
-    }
 
     init(_ call: borrowing Call, _ profile: CommandProfile) {
-        self.init(call.command, profile, in: call.database)
+        (id, route, database) = (call.command, profile.route, call.database)
     }
 }
 

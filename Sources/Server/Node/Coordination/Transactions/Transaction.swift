@@ -77,10 +77,7 @@ final class Transaction: @unchecked Sendable {
     var bytes: Int { commands.body.capacity + watched.bytes }
 
     /// The part of it that is in use.
-    var usedBytes: Int {
-        commands.body.bytes.count + commands.body.ranges.count * MemoryLayout<ArgumentRange>.stride + count
-            * MemoryLayout<HopRequest>.stride + watched.bytes
-    }
+    var usedBytes: Int { commands.body.requests.usedBytes + watched.bytes }
 
     /// The core that has all its keys, those that are watched included.
     var soleCore: CoreID? {
@@ -92,7 +89,7 @@ final class Transaction: @unchecked Sendable {
 
     /// Whether it is worth copying into a batch of requests, and needs nothing of this object where it is executed.
     var fitsBatch: Bool {
-        count <= 64 && commands.body.bytes.count <= 16 << 10 && routing.check == nil
+        count <= 64 && commands.body.requests.byteCount <= 16 << 10 && routing.check == nil
     }
 
     /// Its commands come from a primary.

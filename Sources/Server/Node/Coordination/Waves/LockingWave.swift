@@ -3,7 +3,8 @@ import Reactor
 /// A wave that travels as a step, and keeps its keys locked until the origin has all answers.
 ///
 /// With an AOF or a replica, a write across cores has to reach the journal as one block, ahead of all later writes to its keys. So such
-/// writes, and the requests that depend on them, share one step at the end of their turn. A transaction that can abort takes one alone.
+/// writes, and the requests that depend on them, share one step at the end of their turn. A transaction that can abort takes one alone,
+/// and so does a command that cannot share a wave: a flush, a large write, or a script's command on borrowed shards.
 struct LockingWave {
     /// It holds all its keys at once, so it is short.
     private static var commandsMax: Int { 128 }
@@ -21,8 +22,20 @@ struct LockingWave {
     var transaction: Transaction?
     /// No shard runs its batch before all have their keys, so that each of them can still refuse it.
     var awaitsAllLocks = false
+    /// Set if this divided command is all that it has.
+    private(set) var command: StepCommand?
+    /// That command is an MSET for which a shard may have no room. Each says so before any of them stores.
+    var checksRoom = false
     /// The `Wave` of its divided requests, if it has any.
     var number: Int32?
+
+    init() {}
+
+    /// A wave of one command, which the origin records as it came if it writes on several shards.
+    init(only command: StepCommand, isWrite: Bool, isReplayed: Bool, partCount: Int) {
+        (self.command, self.isWrite, self.isReplayed) = (command, isWrite, isReplayed)
+        isVerbatim = isWrite && partCount > 1
+    }
 
     var isEmpty: Bool { clients.isEmpty }
     var isFull: Bool { commandCount >= Self.commandsMax || byteCount >= Self.bytesMax }

@@ -1,4 +1,3 @@
-import BasicContainers
 import Buffers
 import Commands
 import Hooks
@@ -42,23 +41,22 @@ struct Wave: ~Copyable {
 
     private struct Share {
         let request: Int
-        /// The range of its unread answers in `bytes`, and the index of the next answer's length in `lengths`.
+        /// Where its next answer lies in `bytes`, and the word with that answer's length.
         var start = 0
-        var end = 0
-        var answer = 0
+        var length = 0
     }
 
     private static var elementsKept: Int { 4096 }
 
-    private(set) var requests = UniqueArray<Request>()
-    private(set) var commands = UniqueArray<Command>()
-    /// The divided commands as they came, for the logs.
-    var copies = HopBatch.Body()
-    private var shares = UniqueArray<Share>()
+    private(set) var requests = ReusedList<Request>()
+    private(set) var commands = ReusedList<Command>()
+    /// The divided commands as they came, for the journal and the logs.
+    var copies = RequestBlock()
+    private var shares = ReusedList<Share>()
     /// For each answer of each command, in order: the share that has it, counted from the request's first share.
-    private var pieces: [UInt16] = []
+    private var pieces = ReusedList<UInt16>()
+    /// The replies to the shares, each followed by the lengths of its answers.
     private var bytes = ByteBuffer()
-    private var lengths: [Int] = []
     /// The lent values, by their offsets in `bytes`.
     private var loans: [Int: LentValue] = [:]
     /// Lent values of replies that an error has replaced.
@@ -80,10 +78,11 @@ struct Wave: ~Copyable {
     }
 
     /// Adds a share to the latest request, and returns its number.
+    @inline(__always)
     mutating func addShare() -> Int32 {
-        requests[requests.count - 1].sharesAwaited += 1
-        shares.append(Share(request: requests.count - 1))
-        return Int32(shares.count - 1)
+        requests[requests.count &- 1].sharesAwaited &+= 1
+        shares.append(Share(request: requests.count &- 1))
+        return Int32(shares.count &- 1)
     }
 
     /// Adds a command that one share has whole.
@@ -99,15 +98,19 @@ struct Wave: ~Copyable {
     ) {
         let start = pieces.count
         if merge == .gather {
-            pieces += split.partOfKey
+            for key in 0..<split.keyCount {
+                pieces.append(UInt16(truncatingIfNeeded: split.part(ofKey: key)))
+            }
         } else {
             for part in split.cores.indices { pieces.append(UInt16(part)) }
         }
         if let shareOfPart {
             for piece in start..<pieces.count { pieces[piece] = shareOfPart[Int(pieces[piece])] }
         }
-        endCommand(merge: merge, pieceCount: pieces.count - start, copy: copies.requests.count)
-        copies.append(call, from: .nobody, version: .v2)
+        endCommand(merge: merge, pieceCount: pieces.count - start, copy: copies.count)
+        var copy = HopRequest(call, of: .nobody, version: .v2)
+        copy.isOutside = copies.outside != nil
+        copies.append(copy, call.arguments)
     }
 
     private mutating func endCommand(merge: Merge?, pieceCount: Int, copy: Int) {
@@ -118,29 +121,30 @@ struct Wave: ~Copyable {
 
     // MARK: Answers
 
-    /// A batch has come back. Returns the number that `take` needs for its shares.
-    mutating func receive(_ batch: borrowing HopBatch.Body) -> Int {
+    /// A batch has come back in which some shares have been slow.
+    mutating func noteSlowCommands(of batch: borrowing HopBatch.Body) {
         for (command, cycles) in batch.slowCommands {
             commands[Int(command)].slowCycles = max(commands[Int(command)].slowCycles, cycles)
         }
-        defer { lengths += batch.answerLengths }
-        return lengths.count
     }
 
-    /// Keeps the answers of one share of that batch. Returns its request if that has all of its shares now.
-    mutating func take(_ share: Int, at index: Int, of batch: borrowing HopBatch.Body, _ firstAnswer: Int)
-        -> Int?
-    {
-        let (start, request) = (bytes.count, shares[share].request)
-        bytes.append(batch.reply(index))
-        (shares[share].start, shares[share].end) = (start, bytes.count)
-        shares[share].answer = firstAnswer + Int(batch.requests[index].firstAnswer)
+    /// Keeps the answers of one share of a batch. Returns its request if that has all of its shares now.
+    @inline(__always)
+    mutating func take(_ share: Int, at index: Int, of batch: borrowing HopBatch.Body) -> Int? {
+        let (start, request, reply) = (bytes.count, shares[share].request, batch.reply(index))
+        let answerCount = Int(batch.requests[index].answerCount)
+        bytes.append(reply)
+        (shares[share].start, shares[share].length) = (start, bytes.count &- 8 &* answerCount)
+        if answerCount == 0 { bytes.append(word: UInt64(truncatingIfNeeded: reply.byteCount), length: 8) }
         if batch.requests[index].isRefused { requests[request].refusedShare = share }
-        if batch.loans.byteCount > 0 {
-            for value in batch.loans[index] ?? [] { loans[start + value.offset] = value }
-        }
-        requests[request].sharesAwaited -= 1
+        if batch.hasLoans { keep(batch.loans(at: index) ?? [], from: start) }
+        requests[request].sharesAwaited &-= 1
         return requests[request].sharesAwaited == 0 ? request : nil
+    }
+
+    @inline(never)
+    private mutating func keep(_ values: [LentValue], from start: Int) {
+        for value in values { loans[start + value.offset] = value }
     }
 
     /// Writes the reply to a request into an empty writer, and appends the lent values that belong into it.
@@ -148,7 +152,8 @@ struct Wave: ~Copyable {
         let request = requests[number]
         awaited -= 1
         if let share = request.refusedShare {
-            return reply.buffer.append(bytes.bytes.extracting(shares[share].start..<shares[share].end))
+            let error = nextAnswer(of: share)
+            return reply.buffer.append(bytes.bytes.extracting(error))
         }
         if request.isTransaction { reply.array(request.commands.count) }
         for command in request.commands {
@@ -199,20 +204,20 @@ struct Wave: ~Copyable {
     ) -> Range<Int>? {
         reply.array(range.count)
         var (piece, failure) = (range.lowerBound, Range<Int>?.none)
+        let hasLoans = !loans.isEmpty
         while piece < range.upperBound {
             let number = pieces[piece]
             var share = shares[firstShare &+ Int(number)]
             let start = share.start
             // Consecutive answers from one share are copied together, unless there are lent values.
             repeat {
-                (share.start, share.answer, piece) = (
-                    share.start &+ lengths[share.answer], share.answer &+ 1, piece &+ 1
-                )
-            } while piece < range.upperBound && pieces[piece] == number && loans.isEmpty
+                share.start &+= Int(truncatingIfNeeded: bytes.bytes.word(at: share.length))
+                (share.length, piece) = (share.length &+ 8, piece &+ 1)
+            } while piece < range.upperBound && pieces[piece] == number && !hasLoans
             shares[firstShare &+ Int(number)] = share
             if isError(start..<share.start) { failure = start..<share.start }
             reply.buffer.append(bytes.bytes.extracting(start..<share.start))
-            guard !loans.isEmpty, var value = loans.removeValue(forKey: share.start - 2) else { continue }
+            guard hasLoans, var value = loans.removeValue(forKey: share.start - 2) else { continue }
             value.offset = reply.buffer.count - 2
             lent.append(value)
         }
@@ -257,8 +262,8 @@ struct Wave: ~Copyable {
     @inline(__always)
     private mutating func nextAnswer(of share: Int) -> Range<Int> {
         let start = shares[share].start
-        let end = start + lengths[shares[share].answer]
-        (shares[share].start, shares[share].answer) = (end, shares[share].answer + 1)
+        let end = start &+ Int(truncatingIfNeeded: bytes.bytes.word(at: shares[share].length))
+        (shares[share].start, shares[share].length) = (end, shares[share].length &+ 8)
         return start..<end
     }
 
@@ -274,13 +279,12 @@ struct Wave: ~Copyable {
 
     /// Makes it ready for another turn. Returns the lent values that no reply has taken.
     mutating func reset() -> [LentValue] {
-        requests.removeAll(keepingCapacity: requests.count <= Self.elementsKept)
-        commands.removeAll(keepingCapacity: commands.count <= Self.elementsKept)
-        shares.removeAll(keepingCapacity: shares.count <= Self.elementsKept)
-        pieces.removeAll(keepingCapacity: pieces.count <= 4 * Self.elementsKept)
-        lengths.removeAll(keepingCapacity: lengths.count <= 4 * Self.elementsKept)
+        requests.removeAll(keptMax: Self.elementsKept)
+        commands.removeAll(keptMax: Self.elementsKept)
+        shares.removeAll(keptMax: Self.elementsKept)
+        pieces.removeAll(keptMax: 4 * Self.elementsKept)
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
-        copies.reset()
+        copies.removeAll()
         hasWrites = false
         if !loans.isEmpty { unused += exchange(&loans, with: [:]).values }
         return exchange(&unused, with: [])

@@ -8,11 +8,11 @@ struct WaveTable: ~Copyable {
     private static var pooledMax: Int { 8 }
 
     private var waves = UniqueArray<Wave>()
-    private var free: [Int32] = []
+    private var free = ReusedList<Int32>()
     /// The numbers of the turn's wave and of the open `LockingWave`, from their first divided request on.
     private var (ordinary, locking) = (Int32?.none, Int32?.none)
     /// The connections that are `inWave`.
-    var members: [SocketID] = []
+    var members = ReusedList<SocketID>()
 
     var isEmpty: Bool { free.count == waves.count }
 
@@ -40,11 +40,12 @@ struct WaveTable: ~Copyable {
         // A transaction's read of this core's shard may be answered within its turn.
         if ordinary == number { ordinary = nil }
         let unused = waves[Int(number)].reset()
-        if free.count >= Self.pooledMax {
+        free.append(number)
+        if free.count > Self.pooledMax {
+            // The waves that have their memory are used first.
             waves[Int(number)] = Wave()
-            free.insert(number, at: 0)
-        } else {
-            free.append(number)
+            for place in free.indices.dropFirst().reversed() { free[place] = free[place - 1] }
+            free[0] = number
         }
         return unused
     }
