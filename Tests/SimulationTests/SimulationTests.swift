@@ -12,6 +12,17 @@ import Testing
         }
     }
 
+    /// Rare situations, which few seeds reach.
+    @Test(arguments: [
+        (62_001_190, "a step catches up during a wave from before the clock was set back"),
+        (210_004_293, "the clock is set back during CLIENT PAUSE"),
+        (200_000_036, "a step has locked all keys that could be evicted for its result"),
+        (101_000_369, "the same in a key group"),
+    ])
+    func theJudgeFindsNothing(seed: UInt64, situation: String) {
+        for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }
+    }
+
     @Test func everyCommandIsSentOrExcused() {
         let sent = Set((Template.common + Template.rare).map(\.command) + Template.sentOtherwise)
         let excused = Set(Template.excused.flatMap(\.commands))

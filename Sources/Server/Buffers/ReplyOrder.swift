@@ -23,12 +23,12 @@ import Wire
 @usableFromInline
 package struct ReplyOrder: ~Copyable {
     /// Above this many places a connection's further requests wait in its carry buffer, whatever the window.
-    package static let capacity = 4096
+    @inlinable package static var capacity: Int { 4096 }
     private static let windowAtFirst = 16
     /// Bytes of replies that may be under way, judged by the latest, and at least as many of requests.
-    private static let windowBytes = 256 << 10
+    @inlinable static var windowBytes: Int { 256 << 10 }
     /// As large as a single request counts.
-    private static let requestBytesMax = 1 << 30
+    @inlinable static var requestBytesMax: Int { 1 << 30 }
     /// Places, and bytes, that have left the queue and are not worth moving the others for.
     private static let placesLeftMax = 256
     private static let bytesLeftMax = 64 << 10
@@ -43,20 +43,31 @@ package struct ReplyOrder: ~Copyable {
         var length: Int
     }
 
-    @usableFromInline var places = UniqueArray<Place>()
-    @usableFromInline var head = 0
+    /// Those from `head` to `end` are the queue. Emptying it sets the two.
+    private var places = UniqueArray<Place>()
+    @usableFromInline var bounds: (head: UInt32, end: UInt32) = (0, 0)
     package private(set) var headTicket: UInt32 = 0
     /// Bytes of requests that other cores have and have not answered. One may come on top of their limit.
-    package private(set) var awaitedBytes: UInt32 = 0
+    @usableFromInline package private(set) var awaitedBytes: UInt32 = 0
     private var parked = ByteBuffer()
     /// While replies ahead of the queue are held back: the first ticket that they do not wait for.
     private var heldBackUntil: UInt32?
     /// How many places there may be.
-    private var window = UInt16(Self.windowAtFirst)
+    @usableFromInline private(set) var window = UInt16(Self.windowAtFirst)
     /// Bytes of `parked` that belong to places in the queue.
     package private(set) var parkedBytes = 0
 
     package init() {}
+
+    @inlinable var head: Int {
+        get { Int(bounds.head) }
+        set { bounds.head = UInt32(newValue) }
+    }
+
+    @inlinable var end: Int {
+        get { Int(bounds.end) }
+        set { bounds.end = UInt32(newValue) }
+    }
 
     /// Bytes of memory that it holds, here and in requests under way.
     package var bytesKept: Int {
@@ -70,17 +81,17 @@ package struct ReplyOrder: ~Copyable {
     package var requestBytes: Int { Int(awaitedBytes) }
 
     /// No reply is awaited: write straight into the reply buffer.
-    @inlinable package var isEmpty: Bool { head == places.count }
+    @inlinable package var isEmpty: Bool { head == end }
 
     /// Places in the queue, awaited or ready.
-    @inlinable package var count: Int { places.count - head }
+    @inlinable package var count: Int { end &- head }
 
     /// No further request may be asked for until replies have come.
     /// - Parameters:
     ///   - bytes: what replies of other cores have taken lately. A connection's own window knows its first ones only
     ///     when they are there, and who asks for much and leaves would have all of it made in vain.
     ///   - requestBytes: so many may be under way, if that is more than `windowBytes`.
-    package func isFull(repliesTaking bytes: Int, requestBytes: Int = 0) -> Bool {
+    @inlinable package func isFull(repliesTaking bytes: Int, requestBytes: Int = 0) -> Bool {
         count >= window || count &* bytes >= Self.windowBytes
             || Int(awaitedBytes) >= max(requestBytes, Self.windowBytes)
     }
@@ -89,23 +100,23 @@ package struct ReplyOrder: ~Copyable {
     /// asked when they first did, not for what has been asked since: where requests never cease, the queue is never empty.
     package mutating func holdsBack() -> Bool {
         if isEmpty { return false }
-        let end = heldBackUntil ?? headTicket &+ UInt32(truncatingIfNeeded: count)
-        let isOver = Int32(bitPattern: headTicket &- end) >= 0
-        heldBackUntil = isOver ? nil : end
+        let last = heldBackUntil ?? headTicket &+ UInt32(truncatingIfNeeded: count)
+        let isOver = Int32(bitPattern: headTicket &- last) >= 0
+        heldBackUntil = isOver ? nil : last
         return !isOver
     }
 
     /// Takes a place for a request of so many bytes that another core answers; `fulfil` names it by the ticket.
     package mutating func await(requestBytes: Int = 0, isWanted: Bool = true) -> UInt32 {
         let requestBytes = min(requestBytes, Self.requestBytesMax)
-        places.append(Place(isReady: false, isWanted: isWanted, start: 0, length: requestBytes))
+        append(Place(isReady: false, isWanted: isWanted, start: 0, length: requestBytes))
         awaitedBytes += UInt32(requestBytes)
         return headTicket &+ UInt32(truncatingIfNeeded: count - 1)
     }
 
     /// Parks a reply that was written locally behind awaited ones: takes it off the end of `reply`.
     package mutating func park(from reply: inout ByteBuffer, since start: Int) {
-        places.append(parked(reply.bytes.extracting(start..<reply.count)))
+        append(parked(reply.bytes.extracting(start..<reply.count)))
         reply.truncate(to: start)
     }
 
@@ -158,12 +169,18 @@ package struct ReplyOrder: ~Copyable {
 
     /// Frees the parked replies, and drops the awaited ones when they come.
     package mutating func dropReplies() {
-        for index in head..<places.count {
+        for index in head..<end {
             places[index].isWanted = false
             if places[index].isReady { (places[index].start, places[index].length) = (0, 0) }
         }
         parked.removeAll(keepingCapacity: false)
         parkedBytes = 0
+    }
+
+    @inline(__always)
+    private mutating func append(_ place: Place) {
+        if end < places.count { places[end] = place } else { places.append(place) }
+        end &+= 1
     }
 
     @inline(__always)
@@ -176,7 +193,7 @@ package struct ReplyOrder: ~Copyable {
 
     @inline(__always)
     private mutating func drain(into reply: inout ByteBuffer) {
-        while head < places.count, places[head].isReady {
+        while head < end, places[head].isReady {
             let place = places[head]
             reply.append(parked.bytes.extracting(place.start..<(place.start + place.length)))
             parkedBytes -= place.length
@@ -189,20 +206,20 @@ package struct ReplyOrder: ~Copyable {
     private mutating func advance() {
         head += 1
         headTicket &+= 1
-        if head == places.count || head > Self.placesLeftMax { dropAnsweredPlaces() }
+        if head == end || head > Self.placesLeftMax { dropAnsweredPlaces() }
     }
 
     @inline(never)
     private mutating func dropAnsweredPlaces() {
-        if head == places.count {
-            head = 0
+        if head == end {
+            (head, end) = (0, 0)
             heldBackUntil = nil
             window = min(UInt16(Self.capacity), 2 * window)
-            places.removeAll(keepingCapacity: places.capacity <= 64)
+            if places.capacity > 64 { places = UniqueArray() }
             parked.removeAll(keepingCapacity: parked.capacity <= 4096)
         } else if head > max(Self.placesLeftMax, count) {
             places.removeSubrange(0..<head)
-            head = 0
+            (head, end) = (0, end - head)
         }
     }
 
@@ -210,7 +227,7 @@ package struct ReplyOrder: ~Copyable {
     private mutating func compactParked() {
         var kept = ByteBuffer(capacity: parkedBytes)
         // Empty replies too: their place must not point behind the end.
-        for index in head..<places.count where places[index].isReady {
+        for index in head..<end where places[index].isReady {
             let place = places[index]
             places[index].start = kept.count
             kept.append(parked.bytes.extracting(place.start..<(place.start + place.length)))

@@ -38,6 +38,7 @@ final class History {
 
     /// How far a time may lag, because cores look at the clock only now and then.
     private static let lagMillisMax: Int64 = 2
+    private static let stallMillisMax: Int64 = 10
     /// A core looks at the wall clock every 100 ms, and may stall twice for 10 ms before it uses what it has read.
     private static let followNanos: UInt64 = 121_000_000
 
@@ -125,7 +126,8 @@ final class History {
         guard let operation, let request else { return }
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }
-        request.ranAt = min(request.ranAt, nextEvent())
+        operation.ranAt = min(operation.ranAt, nextEvent())
+        request.ranAt = min(request.ranAt, operation.ranAt)
         let all = operation.template.isForWholeShards ? Array(space.keys.indices) : keys
         let used = all.filter { command.way == .withoutOwner || space.keys[$0].core == core }
         judgeTime(of: command, operation, request, on: used)
@@ -255,7 +257,11 @@ final class History {
         )
         for step in steps(since: start.instant) {
             let passed = Int64(scheduler.monotonic.nanoseconds(since: step.at) / 1_000_000) + 1
-            (low, high) = (min(low, step.from, step.to), max(high, step.from + passed, step.to + passed))
+            // A core that stalls between its two readings of the clocks takes the new time for so much earlier.
+            (low, high) = (
+                min(low, step.from, step.to - Self.stallMillisMax),
+                max(high, step.from + passed, step.to + passed)
+            )
         }
         return low...high
     }

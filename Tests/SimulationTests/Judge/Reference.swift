@@ -131,11 +131,17 @@ final class Reference {
         {
             throw Finding(.reply, "\(request) has run although its watched key has changed")
         }
+        // A key that the request itself has stored goes while one of its commands runs: before that command writes, or after.
+        var expiries = request.expiries.filter { !doneRemovals.contains(ObjectIdentifier($0)) }
         for (operation, reply) in zip(request.operations, try request.repliesByOperation()) {
+            func isDue(_ expiry: Request) -> Bool {
+                guard case .removal(let key, _, _) = expiry.form else { return false }
+                return request.operations.last { $0.keys.contains(key) && $0.ranAt < expiry.ranAt }
+                    === operation
+            }
+            expiries.removeAll { isDue($0) && remove(by: $0) != nil }
             try replay(operation, of: request, client, reply: reply)
-        }
-        for expiry in request.expiries where !doneRemovals.contains(ObjectIdentifier(expiry)) {
-            remove(by: expiry)
+            expiries.removeAll { isDue($0) && remove(by: $0) != nil }
         }
         if case .command = request.form, request.operations[0].template.command == .get, client.version == .v3
         {

@@ -16,6 +16,8 @@ final class Operation {
 
     /// The keys on the shards that it has visited, if it has travelled in a relay.
     var visitedKeys: Set<Int> = []
+    /// The event at which a shard first ran it.
+    var ranAt = Int.max
 
     func writes(_ key: Int) -> Bool {
         template.writes

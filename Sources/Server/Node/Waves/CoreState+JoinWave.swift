@@ -143,7 +143,7 @@ extension CoreState {
             request.asker = .share(client.socket, number: share, command: command, isFirst: part == 0)
             outbox.openBatch(in: lane, forWave: wave, timeOfHolders: call.timeOfHolders)
             if request.isOutside { outbox[lane].requests.outside = ordering.waves[wave].copies.outside }
-            append(part: part, of: call, profile, as: request, in: lane)
+            append(part: part, of: call, profile, as: &request, in: lane)
             if !isWrite { outbox.chargeLast(in: lane, to: account) }
         }
         ordering.waves[wave].addCommand(call, ordering.split, merge: profile.route.merge, shareOfPart: nil)
@@ -151,17 +151,20 @@ extension CoreState {
     }
 
     /// Appends one part of `ordering.split` to the open batch of a lane.
-    @inline(__always)
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
     private mutating func append(
-        part: Int, of call: borrowing Call, _ profile: CommandProfile, as request: HopRequest,
+        part: Int, of call: borrowing Call, _ profile: CommandProfile, as request: inout HopRequest,
         in lane: Outbox.Lane
     ) {
         guard ordering.split.isDivided else { return outbox[lane].requests.append(request, call.arguments) }
-        var share = request
         let first = ordering.split.firstKeyIndex(of: part)
-        if first != Int(profile.keys.first) { share.hash = shard.hash(call.arguments[first]) }
+        request.hash = first == Int(profile.keys.first) ? call.hash : shard.hash(call.arguments[first])
         ordering.split.copy(
-            part: part, of: call.arguments, step: Int(profile.keys.step), as: share,
+            part: part, of: call.arguments, step: Int(profile.keys.step), as: request,
             to: &outbox[lane].requests)
     }
 
@@ -226,7 +229,7 @@ extension CoreState {
                 let asker = Asker.share(exec.client.socket, number: -1, command: command, isFirst: part == 0)
                 var piece = HopRequest(call, of: asker, version: exec.client.version)
                 (piece.isServedApart, piece.isTracked) = (true, request.isTracked)
-                append(part: part, of: call, profile, as: piece, in: lane)
+                append(part: part, of: call, profile, as: &piece, in: lane)
                 outbox.chargeLast(in: lane, to: account)
                 exec.shareOfPart.append(share)
             }

@@ -107,7 +107,9 @@ extension CoreState {
         if round == .first, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
         if round == .first, wave.checksRoom, !admitsShare(batch.body) { return .noRoom }
         guard round == (step.isDoneInFirstRound ? .first : .apply) else { return .done }
-        let stopped = clock.stop(at: wave.isReplayed ? now : step.now(of: part))
+        let stopped =
+            step.flags.contains(.holdsKeys)
+            ? clock.stop(at: step.time) : clock.stop(at: wave.isReplayed ? now : step.now(of: part))
         batch.body.lateMillisOfShares = step.isDoneInFirstRound ? 0 : step.time.lateMillis
         // A wave of one command may run on a borrowed shard.
         batch.body.mayLend = wave.command == nil

@@ -35,7 +35,9 @@ extension CoreState {
                 ordering.locks.isIdle && !body.requests[index].needsMemory
                     || mayRun(at: index, &body, of: origin, mayWait: mayWait)
             {
-                if body.requests[index].attachment == nil {
+                if isPlain(at: index, in: body) {
+                    serveOne(at: index, &body, of: origin, isPlain: true)
+                } else if body.requests[index].attachment == nil {
                     serveOne(at: index, &body, of: origin)
                 } else {
                     serveAttached(at: index, &body, of: origin, mayWait: mayWait)
@@ -107,16 +109,38 @@ extension CoreState {
         shard.prefetchValue(request.hash, in: request.database)
     }
 
+    /// Whether a request has none of the features that `serveOne` would have to look at.
+    @inline(__always)
+    private func isPlain(at index: Int, in body: borrowing HopBatch.Body) -> Bool {
+        body.requests[index].attachment == nil && !body.hasCharges && !shard.observation.isActive
+            && body.requests[index].flags.rawValue
+                & (CallFlags.checksKeys.rawValue | CallFlags.mayBlock.rawValue) == 0
+    }
+
+    @inline(never)
     mutating func serveOne(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID) {
-        let (request, charge, mayLend) = (body.requests[index], body.charge(at: index), body.mayLend)
+        serveOne(at: index, &body, of: origin, isPlain: false)
+    }
+
+    /// - Parameter isPlain: a constant, so that the compiler leaves out what a plain request does not need.
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    private mutating func serveOne(
+        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, isPlain: Bool
+    ) {
+        let (charge, mayLend) = (isPlain ? nil : body.charge(at: index), body.mayLend)
         let spent = serve(
-            request, &body.requests, &body.replies, charge: charge, mayLend: mayLend, of: origin)
-        if request.flags.contains(.mayBlock), let wait = body.replies.takeWait() {
+            at: index, &body.requests, &body.replies, charge: charge, mayLend: mayLend, of: origin,
+            isPlain: isPlain)
+        if !isPlain, body.requests[index].flags.contains(.mayBlock), let wait = body.replies.takeWait() {
             body.note(wait, at: index)
         }
         if shard.loans != nil { keepLoans(in: &body) }
         if spent >= tuning.noteworthyCycles { noteSlow(spent, at: index, in: &body, of: origin) }
-        if shard.awaited.hasWritten, !request.flags.contains(.holdsKeys) { serveWaiters() }
+        if shard.awaited.hasWritten, !body.requests[index].flags.contains(.holdsKeys) { serveWaiters() }
     }
 
     private var bytesOfLoans: Int {
@@ -133,21 +157,26 @@ extension CoreState {
 
     /// Returns the cycles spent, and leaves lent values in `shard.loans`.
     /// Takes the fields of the batch one by one, since a borrow of the request would keep its replies from being written.
-    @inline(__always)
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
     private mutating func serve(
-        _ request: HopRequest, _ requests: inout RequestBlock, _ replies: inout ReplyWriter,
-        charge: ReplyCharge?, mayLend: Bool, of origin: CoreID
+        at index: Int, _ requests: inout RequestBlock, _ replies: inout ReplyWriter, charge: ReplyCharge?,
+        mayLend: Bool, of origin: CoreID, isPlain: Bool
     ) -> UInt64 {
+        let request = requests[index]
         chooseExpiryView(for: request.flags)
         replies.version = request.version
         let (start, isShare) = (replies.buffer.count, request.asker.isShare)
         charge?.begin(&replies)
         let arguments = requests.arguments(of: request)
         let call = request.call(arguments, at: clock.time, tuning, random: statistics.chance)
-        attribute(request, call, of: origin)
+        if !isPlain { attribute(request, call, of: origin) }
         if mayLend, call.lendsValues, request.asker.takesLoans { shard.loans = [] }
         let answersByKey = isShare && call.command == .mget
-        if request.flags.contains(.checksKeys),
+        if !isPlain, request.flags.contains(.checksKeys),
             let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
         {
             replies.error(error)
@@ -173,8 +202,9 @@ extension CoreState {
             }
             if usesReserve { shard.allowReserve(false) }
         }
-        endAttribution()
+        if !isPlain { endAttribution() }
         let spent = noteServed(call, of: request.asker, replies, since: start)
+        if shard.loans?.isEmpty == true { shard.loans = nil }
         let lentBytes = shard.loans == nil ? 0 : bytesOfLoans
         noteTraffic(
             call.command, call.arguments, spent, replies.buffer.count &- start &+ lentBytes,
@@ -183,7 +213,7 @@ extension CoreState {
             let keyCount = answersByKey ? call.arguments.count - 1 : 0
             end(charge, of: &replies, since: start, lentBytes: lentBytes, keyCount: keyCount)
         }
-        if isShare, request.isServedApart, !answersByKey {
+        if !isPlain, isShare, request.isServedApart, !answersByKey {
             ordering.answerLengths.append(replies.buffer.count - start)
         }
         return spent

@@ -281,6 +281,7 @@ extension HopBatch.Body {
         return charges[index]
     }
 
+    @inline(__always) var hasCharges: Bool { uses.contains(.charges) }
     @inline(__always) var hasLoans: Bool { uses.contains(.loans) }
     @inline(__always) var lentBytes: Int { hasLoans ? extras?.loans.byteCount ?? 0 : 0 }
 

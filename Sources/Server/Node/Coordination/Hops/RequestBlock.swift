@@ -119,33 +119,46 @@ final class RequestBytes {
     ///   - step: arguments from one key to the next.
     @inline(__always)
     mutating func append(_ request: HopRequest, _ arguments: Arguments, keys: Span<Int>, step: Int) {
-        let (kept, all) = (1 + keys.count * step, arguments.ranges)
+        let (kept, all) = (1 &+ keys.count * step, arguments.ranges)
         // One copy of the whole request is faster than many of a quarter or more of it.
-        let isWhole = request.isOutside || 4 &* kept > all.count &+ 3 && arguments.bytes.byteCount <= 4096
-        var length = arguments.bytes.byteCount
-        if !isWhole {
-            length = Int(all[0].length)
+        if request.isOutside || 4 &* kept > all.count &+ 3 && arguments.bytes.byteCount <= 4096 {
+            let (first, bytes) = unsafe add(request, argumentCount: kept, length: arguments.bytes.byteCount)
+            var range = unsafe first
+            if !request.isOutside { unsafe Self.copy(arguments.bytes, to: bytes) }
+            unsafe range.pointee = all[0]
             for key in keys.indices {
-                for offset in 0..<step { length &+= Int(all[keys[key] &+ offset].length) }
+                for offset in 0..<step {
+                    unsafe range += 1
+                    unsafe range.pointee = all[keys[key] &+ offset]
+                }
             }
+        } else if kept == 2 {
+            // On many cores, most shares of a read have one key.
+            let (name, key) = (arguments[0], arguments[keys[0]])
+            let (ranges, bytes) = unsafe add(
+                request, argumentCount: 2, length: name.byteCount &+ key.byteCount)
+            let end = unsafe Self.copy(name, to: bytes, at: 0, ranges)
+            _ = unsafe Self.copy(key, to: bytes, at: end, ranges + 1)
+        } else {
+            appendPieces(request, arguments, keys: keys, step: step)
         }
-        var (range, bytes) = unsafe add(request, argumentCount: kept, length: length)
-        if isWhole, !request.isOutside { unsafe Self.copy(arguments.bytes, to: bytes) }
-        var (index, key, left, end) = (0, 0, 1, UInt32(0))
-        while true {
-            if isWhole {
-                unsafe range.pointee = all[index]
-            } else {
-                unsafe range.pointee = ArgumentRange(offset: end, length: all[index].length)
-                unsafe Self.copy(arguments[index], to: bytes)
-                unsafe bytes += Int(all[index].length)
-                end &+= all[index].length
+    }
+
+    private mutating func appendPieces(
+        _ request: HopRequest, _ arguments: Arguments, keys: Span<Int>, step: Int
+    ) {
+        var length = arguments[0].byteCount
+        for key in keys.indices {
+            for offset in 0..<step { length &+= Int(arguments.ranges[keys[key] &+ offset].length) }
+        }
+        let (first, bytes) = unsafe add(request, argumentCount: 1 + keys.count * step, length: length)
+        var range = unsafe first
+        var end = unsafe Self.copy(arguments[0], to: bytes, at: 0, range)
+        for key in keys.indices {
+            for offset in 0..<step {
+                unsafe range += 1
+                end = unsafe Self.copy(arguments[keys[key] &+ offset], to: bytes, at: end, range)
             }
-            unsafe range += 1
-            (index, left) = (index &+ 1, left &- 1)
-            guard left <= 0 else { continue }
-            guard key < keys.count, step > 0 else { return }
-            (index, key, left) = (keys[key], key &+ 1, step)
         }
     }
 
@@ -157,9 +170,7 @@ final class RequestBytes {
         var end = 0
         for index in 0..<arguments.count {
             let argument = index == 1 ? replacement : arguments[index]
-            unsafe ranges[index] = ArgumentRange(offset: UInt32(end), length: UInt32(argument.byteCount))
-            unsafe Self.copy(argument, to: bytes + end)
-            end += argument.byteCount
+            end = unsafe Self.copy(argument, to: bytes, at: end, ranges + index)
         }
     }
 
@@ -193,6 +204,29 @@ final class RequestBytes {
         unsafe bytes.withUnsafeBytes { source in
             if let start = source.baseAddress { unsafe memcpy(target, start, source.count) }
         }
+    }
+
+    /// Copies one argument to its offset among a request's bytes, and writes its range. Returns where it ends.
+    @inline(__always)
+    private static func copy(
+        _ argument: RawSpan, to bytes: UnsafeMutableRawPointer, at offset: Int,
+        _ range: UnsafeMutablePointer<ArgumentRange>
+    ) -> Int {
+        let (length, target) = (argument.byteCount, unsafe bytes + offset)
+        unsafe range.pointee = ArgumentRange(
+            offset: UInt32(truncatingIfNeeded: offset), length: UInt32(truncatingIfNeeded: length))
+        // Names and most keys are copied as two words that may overlap, which is faster than a call.
+        if length >= 8, length <= 16 {
+            let last = length &- 8
+            unsafe target.storeBytes(of: argument.word(at: 0).littleEndian, as: UInt64.self)
+            unsafe target.storeBytes(
+                of: argument.word(at: last).littleEndian, toByteOffset: last, as: UInt64.self)
+        } else if length == 4 {
+            unsafe target.storeBytes(of: UInt32(argument.halfWord(at: 0)).littleEndian, as: UInt32.self)
+        } else {
+            unsafe copy(argument, to: target)
+        }
+        return offset &+ length
     }
 
     /// Makes room for one more request, whose bytes end so far behind the middle.

@@ -55,7 +55,10 @@ struct Envelope: @unchecked Sendable {
     }
 
     @inline(__always)
-    fileprivate func put(_ message: consuming Message?) { unsafe contents.pointee.message = message }
+    fileprivate func put(_ message: consuming Message?) {
+        // A spare envelope is empty, so there is nothing to release.
+        unsafe contents.initialize(to: Contents(message: message))
+    }
 
     @inline(__always)
     fileprivate func takeMessage() -> Message? { unsafe contents.pointee.message.take() }
@@ -193,7 +196,6 @@ struct SpareEnvelopes: ~Copyable {
     fileprivate mutating func take() -> Envelope {
         guard let envelope = top else { return Envelope() }
         (top, count) = (envelope.next, count &- 1)
-        envelope.next = nil
         return envelope
     }
 

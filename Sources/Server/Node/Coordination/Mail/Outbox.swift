@@ -236,6 +236,7 @@ struct Outbox: ~Copyable {
     }
 
     /// Queues a message behind what was said to `recipient` before.
+    @inline(__always)
     mutating func post(_ message: consuming Message, to recipient: CoreID) {
         seal(Lane(recipient))
         open[recipient.index].mail.append(message, &spare)

@@ -105,9 +105,10 @@ struct PostOffice: ~Copyable {
     }
 
     private mutating func fence(_ envelope: Envelope, for recipient: CoreID) {
-        let fence = fence ?? openFence()
-        fence.recipients.append(recipient)
+        if fence == nil { openFence() }
+        guard let fence else { return }
         envelope.setFence(fence)
+        envelope.withFence { $0.recipients.append(recipient) }
         peers[recipient.index].inbox.countFenced(1)
         peers[recipient.index].isUnfenced = false
     }
@@ -134,7 +135,7 @@ struct PostOffice: ~Copyable {
     }
 
     @inline(never)
-    private mutating func openFence() -> Fence {
+    private mutating func openFence() {
         var index = 0
         while index < earlierFences.count, !isKnownUniquelyReferenced(&earlierFences[index]) { index += 1 }
         if index < earlierFences.count { earlierFences.swapAt(index, earlierFences.count - 1) }
@@ -142,7 +143,6 @@ struct PostOffice: ~Copyable {
         opened.reset()
         opened.setBackMillis = hasTimedWave ? setBackMillis : nil
         fence = opened
-        return opened
     }
 
     /// Whether mail lies in a core's inbox.

@@ -207,17 +207,18 @@ struct Wave: ~Copyable {
         let hasLoans = !loans.isEmpty
         while piece < range.upperBound {
             let number = pieces[piece]
-            var share = shares[firstShare &+ Int(number)]
-            let start = share.start
+            let share = firstShare &+ Int(number)
+            let start = shares[share].start
+            var (end, length) = (start, shares[share].length)
             // Consecutive answers from one share are copied together, unless there are lent values.
             repeat {
-                share.start &+= Int(truncatingIfNeeded: bytes.bytes.word(at: share.length))
-                (share.length, piece) = (share.length &+ 8, piece &+ 1)
+                end &+= Int(truncatingIfNeeded: bytes.bytes.word(at: length))
+                (length, piece) = (length &+ 8, piece &+ 1)
             } while piece < range.upperBound && pieces[piece] == number && !hasLoans
-            shares[firstShare &+ Int(number)] = share
-            if isError(start..<share.start) { failure = start..<share.start }
-            reply.buffer.append(bytes.bytes.extracting(start..<share.start))
-            guard hasLoans, var value = loans.removeValue(forKey: share.start - 2) else { continue }
+            (shares[share].start, shares[share].length) = (end, length)
+            if start < end, bytes.bytes.byte(at: start) == UInt8(ascii: "-") { failure = start..<end }
+            reply.buffer.append(bytes.bytes.extracting(start..<end))
+            guard hasLoans, var value = loans.removeValue(forKey: end - 2) else { continue }
             value.offset = reply.buffer.count - 2
             lent.append(value)
         }
