@@ -163,7 +163,12 @@ package struct CoreMemory {
 
     /// A slice at the moment a call releases the whole shard.
     package mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
-        withEvictor(of: .all) { $0.evictBetweenCalls(on: &shard, at: now) }
+        if settings.limit > 0 { withEvictor(of: .all) { $0.evictBetweenCalls(on: &shard, at: now) } }
+        let end = Cycles.now() &+ Cycles.ticks(micros: EvictionWork.microsPerTurn)
+        for group in groups.due where groups.areEnforced && Cycles.now() < end {
+            withEvictor(of: .group(group)) { $0.evictBetweenCalls(on: &shard, at: now) }
+            review(group, on: &shard)
+        }
     }
 
     /// Nil for a group without limits. Any other gets a slice in this turn.

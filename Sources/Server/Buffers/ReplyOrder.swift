@@ -131,7 +131,7 @@ package struct ReplyOrder: ~Copyable {
         if offset == 0 {
             if isWanted { reply.append(bytes) }
             advance()
-            drain(into: &reply)
+            if head < end, places[head].isReady { drain(into: &reply) }
         } else {
             places[head + offset] = parked(isWanted ? bytes : bytes.extracting(0..<0))
         }
@@ -191,7 +191,7 @@ package struct ReplyOrder: ~Copyable {
         return Place(isReady: true, start: start, length: bytes.byteCount)
     }
 
-    @inline(__always)
+    @inline(never)
     private mutating func drain(into reply: inout ByteBuffer) {
         while head < end, places[head].isReady {
             let place = places[head]

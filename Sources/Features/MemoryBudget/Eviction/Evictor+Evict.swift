@@ -164,6 +164,8 @@ extension Evictor {
         let debt = shared.debt(of: id)
         guard debt > 0 else { return true }
         var choice = Choice(sparesNewest: sparingNewest)
+        // A script may have locked the whole shard, and then every turn would search in vain.
+        if shared.isStuck(id) { choice.skippedMax = 1 }
         if coreCount > 1 {
             (choice.score, choice.portion) = (barScore(on: shard, at: now), shared.terms.portion)
         }
@@ -231,6 +233,7 @@ extension Evictor {
         /// The run ends when it has freed so many bytes, however few of them count for the debt.
         var freedBytesMax = Int.max
         var sparesNewest = false
+        var skippedMax = EvictionWork.skippedMax
     }
 
     /// Evicts until the victims count for `bytes`, or until `cycles` have passed (`.max` for no limit). Locked keys are skipped.
@@ -263,7 +266,7 @@ extension Evictor {
             }
             if isSpared || hasLocks && locks.isInUse(hash: shard.hash(of: victim).rawValue) {
                 skipped += 1
-                if skipped > EvictionWork.skippedMax { break }
+                if skipped > choice.skippedMax { break }
                 continue
             }
             remove(victim, from: &shard)
@@ -276,7 +279,7 @@ extension Evictor {
         work.cyclesThisTurn &+= spent
         work.surveyed.evicted += keys
         if keys > 0 { output.requests.append(.evicted(cycles: spent)) }
-        return (keys, freed, max(0, counted), isExhausted, keys == 0 && skipped > EvictionWork.skippedMax)
+        return (keys, freed, max(0, counted), isExhausted, keys == 0 && skipped > choice.skippedMax)
     }
 
     /// The one place where eviction removes a key. The shard records it for the AOF, replicas and watchers.

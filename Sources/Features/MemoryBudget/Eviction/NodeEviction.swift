@@ -121,6 +121,8 @@ final class NodeEviction: Sendable {
 
     func debt(of core: CoreID) -> Int { accounts[core.index].debt.load(ordering: .relaxed) }
 
+    func isStuck(_ core: CoreID) -> Bool { accounts[core.index].isStuck.load(ordering: .relaxed) }
+
     func setStuck(_ isStuck: Bool, _ core: CoreID) {
         accounts[core.index].isStuck.store(isStuck, ordering: .relaxed)
     }

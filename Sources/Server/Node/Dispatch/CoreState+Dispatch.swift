@@ -244,6 +244,7 @@ extension CoreState {
     }
 
     /// Whether another request may wait for its reply. A transaction's are in memory until the last has left.
+    @inline(__always)
     func mayAwaitMore(_ index: ConnectionIndex) -> Bool {
         let bytes = connections[index].flags.contains(.executing) ? .max : tuning.blockedCarryLimit
         return !connections[index].order.isFull(repliesTaking: hopReplyBytes, requestBytes: bytes)

@@ -131,7 +131,9 @@ extension CoreState {
     mutating func noteMove(of bytes: Int) { if bytes > 0 { memory.beginMove(of: bytes) } }
 
     mutating func evictBetweenCalls() {
-        guard mayEvict, !conditions.contains(.loading) else { return }
+        guard tuning.maxMemory > 0 || memory.groups.areEnforced, tuning.eviction.policy != .noEviction,
+            !keepsAllKeys, !conditions.contains(.loading)
+        else { return }
         memory.evictBetweenCalls(on: &shard, at: now)
         performMemoryActions()
     }

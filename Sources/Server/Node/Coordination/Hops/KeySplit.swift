@@ -37,7 +37,11 @@ struct KeySplit: ~Copyable {
 
     /// Copies one part of a divided command into a block.
     /// - Parameter step: arguments from one key to the next.
-    @inline(__always)
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
     func copy(
         part: Int, of arguments: Arguments, step: Int, as request: HopRequest, to block: inout RequestBlock
     ) {
