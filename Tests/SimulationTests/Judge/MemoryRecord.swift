@@ -51,7 +51,13 @@ final class MemoryRecord {
             ("the key group", groupLimit, groupPeak, groupPeakGrowers),
         ]
         for (name, most, peak, growers) in limits where most > 0 {
-            guard peak > most + most / 64 + cores * growthMax + waitingBytes + unrefusable else { continue }
+            // A value that moves between two shards is on both for a moment.
+            let moving =
+                growers.filter { $0.operations.contains(where: \.template.command.isRename) }.last?.growth
+                ?? 0
+            guard peak > most + most / 64 + cores * growthMax + waitingBytes + unrefusable + moving else {
+                continue
+            }
             throw Finding(
                 .limit,
                 "\(name) has held \(peak) bytes under a limit of \(most), though no request added more than \(growthMax)"

@@ -133,6 +133,7 @@ final class Reference {
         }
         // A key that the request itself has stored goes while one of its commands runs: before that command writes, or after.
         var expiries = request.expiries.filter { !doneRemovals.contains(ObjectIdentifier($0)) }
+        var storedAndGone: Set<Place> = []
         for (operation, reply) in zip(request.operations, try request.repliesByOperation()) {
             func isDue(_ expiry: Request) -> Bool {
                 guard case .removal(let key, _, _) = expiry.form else { return false }
@@ -141,7 +142,9 @@ final class Reference {
             }
             expiries.removeAll { isDue($0) && remove(by: $0) != nil }
             try replay(operation, of: request, client, reply: reply)
-            expiries.removeAll { isDue($0) && remove(by: $0) != nil }
+            for expiry in expiries where isDue(expiry) {
+                if let place = remove(by: expiry) { storedAndGone.insert(place) }
+            }
         }
         if case .command = request.form, request.operations[0].template.command == .get, client.version == .v3
         {
@@ -152,7 +155,8 @@ final class Reference {
         let isForAll = written.contains { $0.template.isForWholeShards }
         try noteChanges(
             by: request,
-            among: places.filter { place in isForAll || written.contains { $0.keys.contains(place.key) } })
+            among: places.filter { place in isForAll || written.contains { $0.keys.contains(place.key) } },
+            certainly: storedAndGone)
     }
 
     /// Nil if the request is no removal, or the key has another deadline.
@@ -210,11 +214,14 @@ final class Reference {
         }
     }
 
-    private func noteChanges(by request: Request, among candidates: [Place]) throws(Finding) {
+    /// - Parameter certainly: places that get a version even if they end as they began.
+    private func noteChanges(by request: Request, among candidates: [Place], certainly: Set<Place> = [])
+        throws(Finding)
+    {
         var changed: [(place: Place, version: Int)] = []
         for place in candidates {
             let state = shard.state(of: space.keys[place.key], in: place.database)
-            guard state != versions[place]?.last?.state else { continue }
+            guard state != versions[place]?.last?.state || certainly.contains(place) else { continue }
             changed.append((place, versions[place]?.count ?? 0))
             versions[place]?.append(Version(state: state, request: request))
             changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt)

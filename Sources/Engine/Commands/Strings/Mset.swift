@@ -28,7 +28,7 @@ extension Strings {
     }
 }
 
-// An MSET on a nearly full shard stores its pairs for now, and then settles them or takes them back.
+// An MSET that may find no room stores its pairs for now, and settles them or takes them back when all shards have reported.
 extension MultiKey {
     /// Stores the call's pairs so that it can be taken back.
     /// - Returns: what the keys held before, in their order; nil where there is no room, and then nothing has changed.
@@ -63,17 +63,6 @@ extension MultiKey {
 }
 
 extension Shard {
-    /// Whether this shard's share of an MSET can be stored, with the help of the reserve. An eighth is added for the sizes of blocks.
-    package mutating func admitsPairs(_ arguments: borrowing Arguments) -> Bool {
-        var bytes = 0
-        for key in stride(from: 1, to: arguments.count - 1, by: 2) {
-            let length = arguments[key].byteCount + arguments[key + 1].byteCount
-            if isOversized(length, key: arguments[key]) { return false }
-            bytes += length + length / 8 + 64
-        }
-        return admits(bytes: bytes)
-    }
-
     /// True if the arguments surely fit as so many new keys: each with a block of up to twice its size, a new slab
     /// and a new table segment, and the directory twice as large. One pair needs no certainty: it is stored or not.
     package func hasRoom(for arguments: borrowing Arguments) -> Bool {

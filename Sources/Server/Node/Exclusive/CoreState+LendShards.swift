@@ -139,6 +139,9 @@ extension CoreState {
             }
             if next == .decide { next = step.handle(.decided(writers: decide(step)), on: id) }
         }
+        for part in step.parts where !part.replaced.isEmpty {
+            withShard(of: part.core) { $0.keepStores(of: part, step) }
+        }
         let began = exchange(&statistics.cyclesMark, with: Cycles.now())
         step.parts[0].cycles = statistics.cyclesMark &- began
         finish(step)

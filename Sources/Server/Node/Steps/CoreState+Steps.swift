@@ -154,6 +154,7 @@ extension CoreState {
                 "a part releases its keys once, and after it has got them")
             if part.state == .holding { part.state = .released }
             ordering.holds.end(part.timeHold.take())
+            keepStores(of: part, step)
             guard let place = part.place.take() else { continue }
             if case .relay = step.work { recordExpired(of: part) }
             if ordering.locks.keys(of: place) == nil {

@@ -49,11 +49,8 @@ extension CoreState {
 
     /// Whether a write can be divided among shards without a round of agreement. That needs certainty that no shard will refuse its share.
     func mayDivideWrite(of byteCount: Int, storesValues: Bool) -> Bool {
-        sharesSteps && (storesValues ? isRoomCertain(for: byteCount) : byteCount <= Self.waveBytesMax)
-    }
-
-    func isRoomCertain(for byteCount: Int) -> Bool {
-        byteCount <= min(Self.waveBytesMax, shard.entryBytesSure) && node.multiWrites.haveRoom
+        sharesSteps && byteCount <= Self.waveBytesMax
+            && (!storesValues || node.multiWrites.haveRoom && byteCount <= shard.entryBytesSure)
     }
 
     /// Whether a request travels in the `LockingWave`. With a journal, writes across cores do, and so do requests that follow a step.

@@ -89,11 +89,10 @@ extension CoreState {
             only: StepCommand(call, profile), isWrite: isWrite, isReplayed: call.flags.contains(.replays),
             partCount: parts.count)
         wave.number = ordering.waves.close(isLocking: true)
-        wave.checksRoom = call.command == .mset && !wave.isReplayed && !isRoomCertain(for: byteCount)
-        // An MSET that waits behind a long script on one shard is refused on all.
+        // While a long script runs, a DEL that waits behind it on one shard is refused on all.
         wave.awaitsAllLocks =
-            isWrite
-            && (profile.isForEveryShard || wave.checksRoom
+            isWrite && !wave.storesForNow
+            && (profile.isForEveryShard
                 || call.flags.isDisjoint(with: [.holdsKeys, .replays]) && !node.scripting.running.isEmpty)
         return Step(
             .wave(wave), flags: call.flags, parts: parts, isWrite: isWrite, origin: id, at: call.now,
@@ -105,7 +104,7 @@ extension CoreState {
     mutating func run(_ round: Round, _ part: Part, _ wave: LockingWave, of step: Step) -> Outcome {
         guard let batch = part.commands else { preconditionFailure("a part of a wave has its batch") }
         if round == .first, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
-        if round == .first, wave.checksRoom, !admitsShare(batch.body) { return .noRoom }
+        if wave.storesForNow { return run(round, part, ofMSET: batch.body, step) }
         guard round == (step.isDoneInFirstRound ? .first : .apply) else { return .done }
         let stopped =
             step.flags.contains(.holdsKeys)
@@ -132,11 +131,7 @@ extension CoreState {
         return .done
     }
 
-    private mutating func admitsShare(_ body: borrowing HopBatch.Body) -> Bool {
-        shard.admitsPairs(body.arguments(of: body.requests[0]))
-    }
-
-    private mutating func stamp(_ body: borrowing HopBatch.Body, at time: UnixMillis) {
+    mutating func stamp(_ body: borrowing HopBatch.Body, at time: UnixMillis) {
         let share = body.call(of: body.requests[0], at: time, tuning)
         regions.writer?.stampPart(share, on: &shard, effects: &effects)
     }
@@ -171,12 +166,14 @@ extension CoreState {
     }
 
     mutating func answer(_ wave: LockingWave, of step: Step) {
-        let error = step.stage.outcome == .noRoom ? "\(Refusal.outOfMemory)" : step.busyError
+        let error = step.busyError
         if error != nil, let transaction = wave.transaction { endWatches(transaction.watched) }
         for part in step.parts {
             guard let batch = part.commands.take() else { continue }
             if let error {
                 refuseAll(&batch.body, with: error)
+            } else if wave.storesForNow {
+                answerShare(ofMSET: &batch.body, step)
             } else if step.stage.outcome != .done {
                 refuseAll(&batch.body) { state, request, reply in
                     wave.transaction?.writeAbort(to: &reply)

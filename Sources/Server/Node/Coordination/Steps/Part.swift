@@ -46,6 +46,9 @@ final class Part: @unchecked Sendable {
     var cycles: UInt64 = 0
     /// How many of `writes` have stored something; nil before they have been tried.
     var stores: Int?
+    /// Of an MSET: what its keys held before, and its share if there are keyspace events, until all shards have had room.
+    var replaced: [Replaced] = []
+    var announced: RequestCopy?
     /// Bytes that came here from another shard, which removes them in the next round.
     var bytesMoved = 0
     /// Who receives this core's writes, as of the moment when it got its keys; empty if they go into no block.

@@ -63,7 +63,9 @@ enum Work {
     }
 
     /// Its parts write as soon as they have their keys, in a way that cannot be taken back.
-    var writesAtOnce: Bool { if case .wave(let wave) = self { !wave.awaitsAllLocks } else { false } }
+    var writesAtOnce: Bool {
+        if case .wave(let wave) = self { !wave.awaitsAllLocks && !wave.storesForNow } else { false }
+    }
 }
 
 /// The command of a step that has only one.

@@ -24,8 +24,6 @@ struct LockingWave {
     var awaitsAllLocks = false
     /// Set if this divided command is all that it has.
     private(set) var command: StepCommand?
-    /// That command is an MSET for which a shard may have no room. Each says so before any of them stores.
-    var checksRoom = false
     /// The `Wave` of its divided requests, if it has any.
     var number: Int32?
 
@@ -36,6 +34,9 @@ struct LockingWave {
         (self.command, self.isWrite, self.isReplayed) = (command, isWrite, isReplayed)
         isVerbatim = isWrite && partCount > 1
     }
+
+    /// That command is an MSET for which a shard may have no room, so all of them store in a way that can be taken back.
+    var storesForNow: Bool { command?.id == .mset }
 
     var isEmpty: Bool { clients.isEmpty }
     var isFull: Bool { commandCount >= Self.commandsMax || byteCount >= Self.bytesMax }
