@@ -18,6 +18,7 @@ import Testing
         (210_004_293, "the clock is set back during CLIENT PAUSE"),
         (200_000_036, "a step has locked all keys that could be evicted for its result"),
         (101_000_369, "the same in a key group"),
+        (250_006_988, "a script that computes its keys writes to a full key group"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

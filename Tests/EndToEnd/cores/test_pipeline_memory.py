@@ -97,6 +97,18 @@ def test_a_cache_that_is_full_of_small_values_evicts_for_what_a_pipeline_stores(
 
 
 @pytest.mark.parametrize("limit", LIMITS)
+@pytest.mark.parametrize("form", ["plain", "transaction"])
+def test_scripts_that_do_not_declare_their_keys_are_evicted_for(start, cores, limit, form):
+    node = node_with(start, cores, **LIMITS[limit], **{"maxmemory-policy": "allkeys-lru"})
+    script = "return redis.call('SETBIT', ARGV[1], 8000000, 1)"
+    writes = [FORMS[form]("EVAL", script, 0, b"{bitmap}%d" % number) for number in range(BITMAPS)]
+    with node.connect() as client:
+        replies = client.pipeline([command for write in writes for command in write])
+    assert sum(reply.endswith(b":0\r\n") for reply in replies) == BITMAPS
+    assert int(node.info("memory")["used_memory_peak"]) <= LIMIT // 2 + SPARE * MIB
+
+
+@pytest.mark.parametrize("limit", LIMITS)
 @pytest.mark.parametrize("growth", ["COPY", "BITOP"])
 def test_a_result_across_cores_waits_for_the_core_that_has_the_keys_to_evict(start, limit, growth):
     node = node_with(start, 2, **LIMITS[limit], **{"maxmemory-policy": "volatile-lru"})

@@ -100,14 +100,30 @@ extension CoreMemory {
             guard !locks.isInUse(hash: shard.hash(of: victim).rawValue) else { return }
             shard.evict(victim)
         }
-        while let group = shard.takeChangedGroup() {
-            review(group, on: &shard)
-            groups.enqueue(group)
-        }
+        reviewChangedGroups(on: &shard)
         rotate(on: &shard, at: moment.instant)
         answerBells(dropsDebts: pace == nil)
         if !groups.due.isEmpty { runSlices(on: &shard, locks: locks, pace: pace, at: moment) }
         followStrain(on: &shard)
+    }
+
+    /// The groups that have changed lately, are above their `max`, and have keys to evict.
+    package mutating func overfullGroups(on shard: inout Shard) -> [Int] {
+        guard groups.areEnforced, shard.isGroupStrained else { return [] }
+        reviewChangedGroups(on: &shard)
+        var overfull: [Int] = []
+        for group in groups.due
+        where review(group, on: &shard) && hasKeysToEvict(in: .group(group), with: shard) {
+            overfull.append(group)
+        }
+        return overfull
+    }
+
+    private mutating func reviewChangedGroups(on shard: inout Shard) {
+        while let group = shard.takeChangedGroup() {
+            review(group, on: &shard)
+            groups.enqueue(group)
+        }
     }
 
     /// Follows what the other cores have done to the groups that have not changed here.

@@ -20,6 +20,11 @@ extension CoreState {
         guard let bytes = demand.bytesOverLimit, !pause.isTimed || demand.patience == .none else {
             return .admitted
         }
+        // Such a script is refused only when it writes to a group that is full.
+        for group in demand.mayWriteAnyGroup ? memory.overfullGroups(on: &shard) : []
+        where makeRoom(for: bytes, in: .group(group), patience: demand.patience) == .later {
+            return .later
+        }
         for group in demand.groups {
             let room = makeRoom(
                 for: bytes, in: .group(group), isCopy: demand.isCopy, patience: demand.patience)

@@ -20,6 +20,8 @@ struct Demand {
     var isImport = false
     /// The key groups with limits that it adds data to, while a limit is in the way.
     var groups: [Int] = []
+    /// It is a script that may compute its keys, and so add data to any group.
+    var mayWriteAnyGroup = false
     /// Set if all of that data goes to one of them.
     var soleGroup: Int?
 

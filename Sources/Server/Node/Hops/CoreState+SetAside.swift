@@ -312,6 +312,7 @@ extension CoreState {
         var demand = demand(bytes: arguments.byteCount, keys: script.keyCount, mayWait: mayWait)
         demand.groups = memory.groups.limitedGroups(
             of: script.command.keyIndices(in: arguments), in: arguments, on: shard)
+        demand.mayWriteAnyGroup = script.script.reach != .declared
         var admission = admit(demand)
         if case .later = admission, mayWait {
             ordering.scriptsWaitSince = since

@@ -210,6 +210,7 @@ extension CoreState {
                 byteCount: call.arguments.byteCount, keys: request.keyCount)
             let keys = call.command.keyIndices(in: call.arguments)
             demand.groups = memory.groups.limitedGroups(of: keys, in: call.arguments, on: shard)
+            demand.mayWriteAnyGroup = request.script.reach != .declared && !call.flags.contains(.holdsKeys)
             let core = request.keyCount > 0 ? owner(of: call.arguments[3]) : id
             if exclusive.isServing || !fits(on: core, request, call.arguments) {
                 demand.patience = .forAllCores

@@ -53,7 +53,7 @@ extension CoreState {
             if !needs.isEmpty, isOverMemory {
                 demand.bytesOverLimit = transaction.commands.body.requests.byteCount
             }
-            if transaction.runsScripts { demand.patience = .forAllCores }
+            if transaction.runsScripts { (demand.patience, demand.mayWriteAnyGroup) = (.forAllCores, true) }
         }
         let admission = admit(demand)
         if dependsOnEarlierRequests(admission, of: index) { return stopUntilAnswered(index) }

@@ -241,3 +241,22 @@ extension CoreState {
         }
     }
 }
+
+extension HopBatch.Body {
+    /// One of its requests, to be executed at `now`.
+    @_lifetime(borrow self)
+    borrowing func call(of request: HopRequest, at now: UnixMillis, _ tuning: CoreTuning) -> Call {
+        request.call(arguments(of: request), at: RequestTime(now: now), tuning)
+    }
+}
+
+extension HopRequest {
+    @_lifetime(copy arguments) @inline(__always)
+    func call(_ arguments: Arguments, at time: RequestTime, _ tuning: CoreTuning, random: UInt64 = 0) -> Call
+    {
+        Call(
+            command, arguments, hash: hash, database: database, now: time.now, lateMillis: time.lateMillis,
+            flags: flags, stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            random: random, maxMemory: tuning.maxMemory)
+    }
+}

@@ -168,12 +168,6 @@ extension HopBatch.Body {
     @inline(__always) @_lifetime(borrow self)
     borrowing func arguments(of request: HopRequest) -> Arguments { requests.arguments(of: request) }
 
-    /// One of its requests, to be executed at `now`.
-    @_lifetime(borrow self)
-    borrowing func call(of request: HopRequest, at now: UnixMillis, _ tuning: CoreTuning) -> Call {
-        request.call(arguments(of: request), at: RequestTime(now: now), tuning)
-    }
-
     /// Makes it ready to be filled again; memory is kept up to a bound.
     @inline(__always)
     mutating func reset() {

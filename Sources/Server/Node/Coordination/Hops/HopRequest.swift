@@ -50,15 +50,6 @@ struct HopRequest: Sendable {
         (self.asker, command, self.version) = (asker, call.command, version)
         (hash, database, flags) = (call.hash, call.database, call.flags)
     }
-
-    @_lifetime(copy arguments) @inline(__always)
-    func call(_ arguments: Arguments, at time: RequestTime, _ tuning: CoreTuning, random: UInt64 = 0) -> Call
-    {
-        Call(
-            command, arguments, hash: hash, database: database, now: time.now, lateMillis: time.lateMillis,
-            flags: flags, stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
-            random: random, maxMemory: tuning.maxMemory)
-    }
 }
 
 /// Where a reply goes on the core that asked.
