@@ -54,14 +54,9 @@ final class MemcachedLink {
     /// Shows all keys of a listing to `body`, some hundred at a time, until it returns false.
     static func readKeys(of spool: Spool, _ body: ([[UInt8]]) throws -> Bool) throws {
         spool.rewind()
-        var rest: [UInt8] = []
+        var parser = ListingParser()
         while case let bytes = try spool.read(), !bytes.isEmpty {
-            var lines = (rest + bytes).split(separator: 10, omittingEmptySubsequences: false)
-            rest = Array(lines.removeLast())
-            let keys = lines.filter { $0.starts(with: "key=".utf8) }.map {
-                Self.percentDecoded($0.dropFirst(4).prefix { $0 != UInt8(ascii: " ") })
-            }
-            guard try body(keys) else { return }
+            guard try body(parser.keys(in: bytes)) else { return }
         }
     }
 
@@ -110,46 +105,23 @@ final class MemcachedLink {
         try pipe.flush()
         for key in keys {
             let line = try pipe.line(idle)
-            let words = line.split(separator: " ")
             guard line != "EN" else {
                 try body(key, nil)
                 continue
             }
-            guard words.count >= 4, words[0] == "VA", let length = Int(words[1]), length >= 0,
-                let flags = words.first(where: { $0.first == "f" }),
-                let ttl = words.first(where: { $0.first == "t" }).flatMap({ Int($0.dropFirst()) })
-            else {
+            guard let header = ItemHeader(line) else {
                 throw ImportError("\(pipe.address) answered \(line.prefix(200)) for the key \(key.shown)")
             }
-            while pipe.input.count < length + 2 { try pipe.fill(idle) }
-            let value = pipe.input.copy(0..<length)
-            pipe.input.removePrefix(length + 2)
-            if words.contains("W"), let version = words.first(where: { $0.first == "c" }) {
-                won.append((key, version.dropFirst()))
-            }
-            // An empty item with a token only stands for a value that somebody is loading.
-            let isInvalid = words.contains("X") || length == 0 && words.contains("Z") || ttl == 0
-            try body(
-                key, isInvalid ? nil : Item(value: value, flags: String(flags.dropFirst()), ttlSeconds: ttl))
+            while pipe.input.count < header.length + 2 { try pipe.fill(idle) }
+            let item = Item(
+                value: pipe.input.copy(0..<header.length), flags: header.flags, ttlSeconds: header.ttlSeconds)
+            pipe.input.removePrefix(header.length + 2)
+            if let version = header.wonVersion { won.append((key, version)) }
+            try body(key, header.isInvalid ? nil : item)
         }
         // The first reader of a stale item gets the token to refresh it. Marking the item again gives that to the next one.
         for (key, version) in won { add("md", key, "I C\(version)") }
         try pipe.flush()
         for _ in won { _ = try pipe.line(idle) }
-    }
-
-    private static func percentDecoded(_ text: some Collection<UInt8>) -> [UInt8] {
-        var (rest, bytes) = (text[...], [UInt8]())
-        while let byte = rest.popFirst() {
-            guard byte == UInt8(ascii: "%"),
-                let escaped = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16)
-            else {
-                bytes.append(byte)
-                continue
-            }
-            bytes.append(escaped)
-            rest = rest.dropFirst(2)
-        }
-        return bytes
     }
 }
