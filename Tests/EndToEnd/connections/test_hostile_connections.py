@@ -14,7 +14,11 @@ from support.waiting import wait_for
 
 @pytest.fixture
 def server(start, cores):
-    return start(cores=cores)
+    node = start(cores=cores)
+    # A core opens its last descriptors in its first turn, and this needs them all.
+    with node.connect() as connection:
+        connection.ask("DBSIZE")
+    return node
 
 
 def _clients(server) -> int:
