@@ -19,6 +19,8 @@ import Testing
         (200_000_036, "a step has locked all keys that could be evicted for its result"),
         (101_000_369, "the same in a key group"),
         (250_006_988, "a script that computes its keys writes to a full key group"),
+        (260_001_616, "one wave appends to many compressed values on a full node"),
+        (260_009_569, "a wave with an earlier time waits behind a SORT with a pattern"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

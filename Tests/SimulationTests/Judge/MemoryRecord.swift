@@ -55,9 +55,10 @@ final class MemoryRecord {
             let moving =
                 growers.filter { $0.operations.contains(where: \.template.command.isRename) }.last?.growth
                 ?? 0
-            guard peak > most + most / 64 + cores * growthMax + waitingBytes + unrefusable + moving else {
-                continue
-            }
+            // Writes that have waited for their keys cannot wait again, and those keys may be all that their core could evict.
+            let hasWaited = growers.contains { $0.operations.contains { $0.time?.lateMillis ?? 0 > 0 } }
+            let excused = waitingBytes + unrefusable + moving + (hasWaited ? most / 8 : 0)
+            guard peak > most + most / 64 + cores * growthMax + excused else { continue }
             throw Finding(
                 .limit,
                 "\(name) has held \(peak) bytes under a limit of \(most), though no request added more than \(growthMax)"

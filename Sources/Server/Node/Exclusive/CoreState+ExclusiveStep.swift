@@ -74,15 +74,21 @@ extension CoreState {
 
     /// SORT with a pattern, on all shards directly. Nil if it has to be an ordered step.
     @inline(never)
-    mutating func sortInStep(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+    mutating func sortInStep(_ index: ConnectionIndex, _ asked: borrowing Call, _ profile: CommandProfile)
         -> Progress?
     {
-        guard mayRunInPlace, !cluster.isOn, call.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
+        guard mayRunInPlace, !cluster.isOn, asked.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
             return nil
         }
         let entry = enterExclusiveStep(index, needing: .all)
-        guard entry == .goOn else { return entry }
+        guard entry == .goOn, let held = scripting.stepHolder else { return entry }
         defer { leaveExclusiveStep() }
+        // Like all that runs in the step, it has the step's time: a wave that waits behind it may have no later one.
+        let time = clock.time(at: held.time.now)
+        let call = Call(
+            asked.command, asked.arguments, hash: asked.hash, database: asked.database, now: time.now,
+            lateMillis: time.lateMillis, flags: asked.flags, stringLengthMax: asked.stringLengthMax,
+            databaseCount: asked.databaseCount, random: asked.random, maxMemory: tuning.maxMemory)
         // The step's next write may come before the mail with this read.
         if call.command == .sortRO, tracker(of: index)?.tracksReads == true {
             track(call, of: index, for: ClientAddress(connections[index].socket, on: id))

@@ -167,7 +167,22 @@ extension CoreState {
     /// Whether a command may store far more than it sends, under a limit. It then does not travel where nothing can be evicted for it.
     @inline(__always)
     func mayOutgrowLimit(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
-        needsMemory(index, call) && call.command.mayOutgrowRequest
+        needsMemory(index, call) && mayOutgrowRequest(call.command, call.arguments)
+    }
+
+    /// Besides the commands that always may, those that append to a value do: a compressed one is unpacked for that.
+    @inline(__always)
+    func mayOutgrowRequest(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        command.mayOutgrowRequest
+            || compression.isInUse && (command == .append || Self.extendsItem(command, arguments))
+    }
+
+    private func mayOutgrow(_ requests: Range<Int>, in body: borrowing HopBatch.Body) -> Bool {
+        for index in requests {
+            let request = body.requests[index]
+            if mayOutgrowRequest(request.command, body.arguments(of: request)) { return true }
+        }
+        return false
     }
 
     private func demand(bytes: Int, keys: Int, mayWait: Bool) -> Demand {
@@ -192,7 +207,7 @@ extension CoreState {
     }
 
     private func mayNeedRoom(_ body: borrowing HopBatch.Body) -> Bool {
-        body.requests[0].needsMemory && body.requests.contains(where: \.command.mayOutgrowRequest)
+        body.requests[0].needsMemory && mayOutgrow(body.requests.indices, in: body)
     }
 
     /// Queues a hold for the keys of a write that is about to be set aside. The hold lets go of them when there is room.
@@ -236,10 +251,7 @@ extension CoreState {
             setAside(at: index, &body, of: origin, keys)
             return false
         // The write cannot wait. It may run if it stores no more than its request, whose bytes are in memory already.
-        case .later:
-            guard body.requests.contains(in: group, where: \.command.mayOutgrowRequest) else {
-                return true
-            }
+        case .later: guard mayOutgrow(group, in: body) else { return true }
         case .groupIsFull(let group): error = memory.groups.refusalOfFull(group)
         case .lacksMemory: break
         }

@@ -60,11 +60,20 @@ extension CoreState {
         return route(index, call, profile)
     }
 
-    static func removesItemOnFailure(_ command: CommandID, _ arguments: Arguments) -> Bool {
+    private static func storeRequest(_ command: CommandID, _ arguments: Arguments) -> ItemRequest? {
         guard command == .mcstore, arguments.count == 5, arguments[0].spells("mcstore"),
             let verb = ItemVerb(arguments[2])
-        else { return false }
-        return (try? ItemRequest(verb, options: arguments[3]))?.removesOnFailure == true
+        else { return nil }
+        return try? ItemRequest(verb, options: arguments[3])
+    }
+
+    static func removesItemOnFailure(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        storeRequest(command, arguments)?.removesOnFailure == true
+    }
+
+    static func extendsItem(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        let mode = storeRequest(command, arguments)?.mode
+        return mode == .append || mode == .prepend
     }
 
     /// Appends the commands for received bytes to the connection's query buffer.

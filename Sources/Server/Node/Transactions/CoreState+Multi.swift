@@ -94,6 +94,7 @@ extension CoreState {
         transaction.queue(
             call, profile, division.orWhole(on: id), from: connections[index].socket,
             version: connections[index].reply.version)
+        if mayOutgrowRequest(call.command, call.arguments) { transaction.mayOutgrowRequests = true }
         let flags = flags(of: call.command, profile, call.arguments) ?? []
         transaction.flags = transaction.flags.including(flags)
         if call.command.runsScript,

@@ -68,8 +68,8 @@ final class RequestBytes {
             to: HopRequest.self)
     }
 
-    func contains(in range: Range<Int>? = nil, where holds: (HopRequest) -> Bool) -> Bool {
-        for index in range ?? indices where holds(self[index]) { return true }
+    func contains(where holds: (HopRequest) -> Bool) -> Bool {
+        for index in indices where holds(self[index]) { return true }
         return false
     }
 

@@ -53,7 +53,7 @@ final class Transaction: @unchecked Sendable {
     /// One of them may need memory.
     var needsMemory = false
     /// One of them may need far more memory than its request's size.
-    private(set) var mayOutgrowRequests = false
+    var mayOutgrowRequests = false
     /// One of them concerns all keys.
     private(set) var wantsAllKeys = false
     /// One of them changes the node, so all other clients wait while it runs (`NodeChange`).
@@ -105,7 +105,6 @@ final class Transaction: @unchecked Sendable {
             pausesAsWrite = true
         }
         if profile.flags.contains(.denyOOM) { needsMemory = true }
-        if call.command.mayOutgrowRequest { mayOutgrowRequests = true }
         if case .everyShard = profile.route { wantsAllKeys = true }
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
         // CONFIG may end the AOF, which must not happen in the middle of another client's write. REWRITE only waits for a file.
