@@ -21,6 +21,8 @@ import Testing
         (250_006_988, "a script that computes its keys writes to a full key group"),
         (260_001_616, "one wave appends to many compressed values on a full node"),
         (260_009_569, "a wave with an earlier time waits behind a SORT with a pattern"),
+        (280_002_179, "a script reaches its core before the news that the cluster is up"),
+        (280_004_127, "a time slice ends with a wave's last message, and mail comes during the next turn"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

@@ -122,7 +122,9 @@ final class History {
         let request = operation.flatMap { owners[ObjectIdentifier($0)] }
         memory.sample(shard, of: core, before: request)
         scheduler.running?.owedNanos += request?.costNanos ?? 500
-        running = request
+        // A flush or SWAPDB looks at no deadline, so what expires next comes after it.
+        running =
+            operation?.template.isForWholeShards == true && operation?.template.writes == true ? nil : request
         guard let operation, let request else { return }
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }

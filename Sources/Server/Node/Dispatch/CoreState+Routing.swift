@@ -18,6 +18,11 @@ extension CoreState {
         CoreCaching.followSlots(from: change.oldTable, to: cluster.routes.table, on: &shard)
     }
 
+    /// Before a slot is refused. Another core may have admitted the request, or told its client that the slot is served, under newer routes.
+    mutating func refreshRoutes(for slot: Int) {
+        if !cluster.routes.table.served.contains(slot) { refreshRoutes() }
+    }
+
     /// Refuses or postpones a request; or returns nil and sets `cluster.target`.
     @inline(__always)
     mutating func checkSlot(
@@ -157,7 +162,7 @@ extension CoreState {
 
     /// Nil if the request has to wait. An expired lease ends with core 0's next turn, which decides whether the node still serves.
     mutating func verdict(on request: RoutingTable.Request) -> RoutingTable.Verdict? {
-        if instant >= cluster.routes.leaseEnd { refreshRoutes() }
+        if instant >= cluster.routes.leaseEnd { refreshRoutes() } else { refreshRoutes(for: request.slot) }
         let verdict = cluster.routes.table.verdict(on: request)
         if case .refuse = verdict { return verdict }
         return instant >= cluster.routes.leaseEnd || cluster.routes.waiting.contains(request.slot)

@@ -150,6 +150,7 @@ extension CoreState {
         if cluster.isOn, run.request.keyCount > 0 {
             let slot = Slot.of(key: arguments[3])
             run.slot = slot
+            refreshRoutes(for: Int(slot.rawValue))
             if cluster.routes.table.isMoving(Int(slot.rawValue)) {
                 for key in 3..<(3 + run.request.keyCount) { run.foundKeys.insert(arguments[key].copied()) }
                 run.isInMovingSlot = true

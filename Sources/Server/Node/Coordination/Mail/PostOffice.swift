@@ -217,14 +217,20 @@ struct PostOffice: ~Copyable {
 
     /// The next message that must be handled before all others, and before the requests of this core's clients.
     mutating func takeDue(_ spare: inout SpareEnvelopes) -> Message? {
+        while let sender = nextDueSender() {
+            if let message = peers[sender].received.open(&spare) { return message }
+        }
+        return nil
+    }
+
+    /// Forgets the due envelopes that are done, and returns the sender of the first that is not.
+    @inline(__always) @discardableResult
+    private mutating func nextDueSender() -> Int? {
         while nextDue < due.count {
             let (sender, arrival) = (due[nextDue].sender.index, due[nextDue].arrival)
-            if let head = peers[sender].received.first, head.arrival <= arrival {
-                if let message = peers[sender].received.open(&spare) { return message }
-            } else {
-                nextDue &+= 1
-                inbox.countFenced(-1)
-            }
+            if let head = peers[sender].received.first, head.arrival <= arrival { return sender }
+            nextDue &+= 1
+            inbox.countFenced(-1)
         }
         due.removeAll()
         nextDue = 0
@@ -251,6 +257,8 @@ struct PostOffice: ~Copyable {
 
     /// The first `count` senders have had their turn: those with mail left go behind the others.
     mutating func rotateSenders(by count: Int) {
+        // The time slice may have ended with a wave's last message. That wave must not hold the clock back when the next mail comes.
+        if hasDue { nextDueSender() }
         for position in 0..<count {
             let sender = senders[position]
             peers[sender.index].isSender = !peers[sender.index].received.isEmpty
