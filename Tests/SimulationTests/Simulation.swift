@@ -194,6 +194,8 @@ final class Simulation {
         if scenario[.keyGroup] {
             let bytes = random.pick([150_000, 300_000]) * scale
             try require("CONFIG", "SET", "key-group", "strings s max \(bytes)")
+            history.memory.groupKeys = Set(
+                history.space.keys.indices.filter { history.space.keys[$0].name.starts(with: "s".utf8) })
             history.memory.groupLimit = bytes
         }
         guard scenario[.memoryLimit] || scenario[.largeReads],

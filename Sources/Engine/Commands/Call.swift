@@ -26,8 +26,14 @@ public struct Call: ~Copyable, ~Escapable {
     public var random: UInt64
     /// The node's `maxmemory`; 0 if it has none.
     @usableFromInline var maxMemory = 0
+    /// `knownSlot`, or the largest number. The initial value of an optional would cost other modules a call.
+    @usableFromInline var slotNumber: UInt16 = 0xFFFF
+
     /// The slot of its first key, if that has been computed.
-    @usableFromInline package var knownSlot: Slot?
+    @inlinable package var knownSlot: Slot? {
+        get { slotNumber != 0xFFFF ? Slot(slotNumber) : nil }
+        set { slotNumber = newValue?.rawValue ?? 0xFFFF }
+    }
 
     /// A call; `stringLengthMax` is 512 MiB unless configured.
     @_lifetime(copy arguments)
@@ -55,7 +61,7 @@ public struct Call: ~Copyable, ~Escapable {
         lateMillis: Int32 = 0, flags: CallFlags, stringLengthMax: Int, databaseCount: Int, random: UInt64 = 0,
         maxMemory: Int, slot: Slot? = nil
     ) {
-        self.knownSlot = slot
+        self.slotNumber = slot?.rawValue ?? 0xFFFF
         self.lateMillis = lateMillis
         self.command = command
         self.arguments = arguments

@@ -4,6 +4,25 @@ import Keyspace
 import Reactor
 import Wire
 
+/// Where a request's first key is. It has two bytes, so that a `PendingRequest` has 32 and is passed in registers.
+@usableFromInline @frozen
+package struct KeyPlace {
+    /// The slot, and above it whether there is one and whether the key is local.
+    @usableFromInline let bits: UInt16
+
+    /// Of a request without a key, or with one on a node of one core.
+    @inlinable package init(isLocal: Bool) { bits = isLocal ? 0x8000 : 0 }
+
+    @inlinable package init(_ slot: Slot, isLocal: Bool) {
+        bits = slot.rawValue | (isLocal ? 0xC000 : 0x4000)
+    }
+
+    @inlinable package var slot: Slot? { bits & 0x4000 == 0 ? nil : Slot(bits & 0x3FFF) }
+
+    /// The key is this core's, so its entry is worth prefetching.
+    @inlinable package var isLocal: Bool { bits & 0x8000 != 0 }
+}
+
 /// A parsed request that waits to be executed within this turn.
 @usableFromInline
 package struct PendingRequest {
@@ -16,17 +35,15 @@ package struct PendingRequest {
     @usableFromInline package var rangeCount: UInt32
     /// nil when the name is unknown.
     @usableFromInline package var command: CommandID?
-    /// Of its first key, on a node of several cores.
-    @usableFromInline package var slot: Slot?
-    /// That key is this core's, so its entry is worth prefetching.
-    @usableFromInline package var isLocal = false
+    @usableFromInline package var place: KeyPlace
     /// Of its first key, where it has one.
     @usableFromInline package var hash: KeyHash
 
     @inlinable package init(
         connection: ConnectionIndex, base: UInt32, length: UInt32, firstRange: UInt32, rangeCount: UInt32,
-        command: CommandID?, hash: KeyHash
+        command: CommandID?, place: KeyPlace = KeyPlace(isLocal: false), hash: KeyHash
     ) {
+        self.place = place
         (self.connection, self.base, self.length) = (connection, base, length)
         (self.firstRange, self.rangeCount, self.command, self.hash) = (firstRange, rangeCount, command, hash)
     }

@@ -10,13 +10,14 @@ final class MemoryRecord {
 
     /// 0 for none.
     var (limit, groupLimit) = (0, 0)
+    var groupKeys: Set<Int> = []
     /// The limits have been lifted.
     var isOver = false
     private var samples: [Int: Sample] = [:]
     private var (bytes, groupBytes) = (0, 0)
     private var (peak, groupPeak) = (0, 0)
     private var growthMax = 0
-    /// What scripts have added above a limit with nothing left to evict, after a write that needs no memory. Redis lets those go on too.
+    /// What scripts have added above a limit with nothing left to evict, after a write that needs no memory under it. Redis lets those go on too.
     private var unrefusable = 0
     /// The requests that have most recently made a shard grow, now and at each peak.
     private var (growers, peakGrowers, groupPeakGrowers) = ([Request](), [Request](), [Request]())
@@ -31,10 +32,14 @@ final class MemoryRecord {
         if let last = old.request, new.bytes > old.bytes {
             last.growth += new.bytes - old.bytes
             growthMax = max(growthMax, last.growth)
-            let isFull =
-                (1..<max(1, bytes)).contains(limit) && shard.evictableCount == 0
-                || (1..<max(1, groupBytes)).contains(groupLimit) && shard.evictableCount(of: .group(1)) == 0
-            if isFull, last.isUnrefusableScript { unrefusable += new.bytes - old.bytes }
+            let isFull = (1..<max(1, bytes)).contains(limit) && shard.evictableCount == 0
+            let isGroupFull =
+                (1..<max(1, groupBytes)).contains(groupLimit) && shard.evictableCount(of: .group(1)) == 0
+            if isFull && last.isUnrefusableScript(on: nil)
+                || isGroupFull && last.isUnrefusableScript(on: groupKeys)
+            {
+                unrefusable += new.bytes - old.bytes
+            }
             growers = growers.filter { $0 !== last }.suffix(7) + [last]
         }
         samples[core] = new
@@ -69,10 +74,13 @@ final class MemoryRecord {
 }
 
 extension Request {
-    fileprivate var isUnrefusableScript: Bool {
+    /// - Parameter keys: those under the limit; nil for all.
+    fileprivate func isUnrefusableScript(on keys: Set<Int>?) -> Bool {
         guard case .script = form else { return false }
         return operations.dropLast().contains {
-            $0.template.writes && !CommandTable.profile(of: $0.template.command).flags.contains(.denyOOM)
+            $0.template.writes
+                && (!CommandTable.profile(of: $0.template.command).flags.contains(.denyOOM)
+                    || keys?.isDisjoint(with: $0.keys) == true)
         }
     }
 }

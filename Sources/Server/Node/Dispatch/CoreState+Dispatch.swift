@@ -27,16 +27,17 @@ extension CoreState {
         if flags.contains(.restricted), !isPermitted(index, command, arguments) { return nil }
         var servingCore: CoreID?
         if cluster.isOn {
-            servingCore = plainOwner(index, command, profile, arguments, known: request.slot)
+            servingCore = plainOwner(index, command, profile, arguments, known: request.place.slot)
             if servingCore == nil { return nil }
+        } else if let slot = request.place.slot {
+            servingCore = owner(of: slot)
         }
         if profile.flags.contains(.write), !connections[index].order.isEmpty { requestFence() }
         let call = Call(
             command, arguments, hash: request.hash, database: connections[index].database, now: now,
             lateMillis: clock.time.lateMillis,
             flags: tuning.callFlags, stringLengthMax: tuning.parserLimits.maxBulkLength,
-            databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory,
-            slot: request.slot)
+            databaseCount: tuning.databases, random: statistics.chance, maxMemory: tuning.maxMemory)
         return routeByKey(index, call, profile, knownOwner: servingCore)
     }
 
@@ -68,7 +69,9 @@ extension CoreState {
         guard profile.accepts(argumentCount: arguments.count) else {
             return rejectCount(index, command)
         }
-        if cluster.isOn, let progress = checkSlot(index, command, profile, arguments, known: request.slot) {
+        if cluster.isOn,
+            let progress = checkSlot(index, command, profile, arguments, known: request.place.slot)
+        {
             return progress
         }
         if let progress = admit(index, command, profile, arguments) { return progress }
@@ -85,7 +88,7 @@ extension CoreState {
             ])
                 ? tuning.callFlags : callFlags(index),
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
-            random: statistics.chance, maxMemory: tuning.maxMemory, slot: request.slot)
+            random: statistics.chance, maxMemory: tuning.maxMemory, slot: request.place.slot)
         let progress =
             if command == .leaseGet || connections[index].flags.contains(.tracking)
                 || caching.stampedePrefixes.isOn && caching.protects(command, arguments)
@@ -130,7 +133,11 @@ extension CoreState {
     }
 
     /// The common case: one key, one shard.
-    @inline(__always)
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
     private mutating func routeByKey(
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, knownOwner: CoreID? = nil
     ) -> Progress {
@@ -155,7 +162,11 @@ extension CoreState {
     }
 
     /// Runs a data command on this core's shard, after the steps that hold its keys.
-    @inline(__always)
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
     mutating func executeInTurn(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         if !ordering.locks.isIdle, let progress = waitForLock(index, call) { return progress }
         executeHere(index, call)
@@ -164,7 +175,7 @@ extension CoreState {
 
     /// Runs a data command on this core's shard and answers.
     #if compiler(>=6.3)
-        // The optimizer passes over `__always` here, which costs GET 26 instructions.
+        // The optimizer passes over `__always` here and in its two callers above, which costs GET up to 70 instructions.
         @inline(always)
     #else
         @inline(__always)

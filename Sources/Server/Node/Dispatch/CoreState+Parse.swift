@@ -63,25 +63,24 @@ extension CoreState {
     ) {
         let count = batch.ranges.count - firstRange
         let command = count > 0 ? commands.find(batch.argument(firstRange, in: bytes)) : nil
-        var (hash, slot, isLocal) = (KeyHash.none, Slot?.none, false)
+        var (hash, place) = (KeyHash.none, KeyPlace(isLocal: false))
         if let command {
             let first = Int(commands.profile(of: command).keys.first)
             if first > 0, first < count {
                 let key = batch.argument(firstRange + first, in: bytes)
-                (hash, isLocal) = (shard.hash(key), true)
+                (hash, place) = (shard.hash(key), KeyPlace(isLocal: true))
                 if coreCount > 1 {
-                    let found = Slot.of(key: key)
-                    (slot, isLocal) = (found, owner(of: found) == id)
+                    let slot = Slot.of(key: key)
+                    place = KeyPlace(slot, isLocal: owner(of: slot) == id)
                 }
-                if isLocal { shard.prefetchBucket(hash, in: connections[index].database) }
+                if place.isLocal { shard.prefetchBucket(hash, in: connections[index].database) }
             }
         }
-        var request = PendingRequest(
+        let request = PendingRequest(
             connection: index, base: UInt32(truncatingIfNeeded: base),
             length: UInt32(truncatingIfNeeded: bytes.byteCount),
             firstRange: UInt32(truncatingIfNeeded: firstRange),
-            rangeCount: UInt32(truncatingIfNeeded: count), command: command, hash: hash)
-        (request.slot, request.isLocal) = (slot, isLocal)
+            rangeCount: UInt32(truncatingIfNeeded: count), command: command, place: place, hash: hash)
         batch.requests.append(request)
     }
 }
@@ -109,13 +108,13 @@ extension CoreState {
 
     @inline(__always)
     private func prefetchEntry(of request: PendingRequest) {
-        guard request.isLocal else { return }
+        guard request.place.isLocal else { return }
         shard.prefetchEntry(request.hash, in: connections[request.connection].database)
     }
 
     @inline(__always)
     private func prefetchValue(of request: PendingRequest) {
-        guard request.isLocal else { return }
+        guard request.place.isLocal else { return }
         shard.prefetchValue(request.hash, in: connections[request.connection].database)
     }
 }

@@ -74,7 +74,7 @@ extension CoreState {
             var call = Call(
                 command, arguments, hash: request.hash, database: connections[index].database, now: now,
                 flags: callFlags(index).union(.holdsKeys))
-            call.knownSlot = request.slot
+            call.knownSlot = request.place.slot
             return enqueue(index, call, profile)
         }
     }
