@@ -165,3 +165,17 @@ def test_a_pipelined_removal_makes_room_for_the_next_write(start, cores, removal
             wait_for(lambda small=small: client.command("SET", small, "old").startswith(b"-OOM"), "the node is not full")
             replies = client.pipeline([REMOVALS[removal](large), *WRITES[write](small), ("GET", small)])
             assert parse(replies[-1]) == b"new", (large, small, replies)
+
+
+@pytest.mark.parametrize("limit", LIMITS)
+def test_a_transaction_is_refused_if_the_limit_is_reached_before_its_exec(start, cores, limit):
+    node = node_with(start, cores, **LIMITS[limit], **{"maxmemory-policy": "noeviction"})
+    keys = [b"{%s}queued" % tag for tag in TAGS]
+    with node.connect() as client, node.connect() as other:
+        client.pipeline([("MULTI",), *(("SET", key, "v") for key in keys)])
+        replies = other.pipeline([("SETBIT", b"{%s}%d" % (TAGS[0], number), 8_000_000, 1) for number in range(BITMAPS)])
+        assert replies[-1].startswith(b"-OOM")
+        wait_for(lambda: all(other.command("SET", b"{%s}probe" % tag, "v").startswith(b"-OOM") for tag in TAGS))
+        reply = client.command("EXEC")
+        assert reply.startswith(b"-EXECABORT") and b"OOM" in reply
+        assert client.ask("EXISTS", *keys) == 0

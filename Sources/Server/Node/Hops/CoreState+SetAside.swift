@@ -193,7 +193,7 @@ extension CoreState {
         return demand
     }
 
-    private func groupsWritten(by requests: Range<Int>, in body: borrowing HopBatch.Body) -> [Int] {
+    func groupsWritten(by requests: Range<Int>, in body: borrowing HopBatch.Body) -> [Int] {
         var groups: [Int] = []
         for index in requests {
             let request = body.requests[index]

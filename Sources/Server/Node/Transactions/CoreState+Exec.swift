@@ -52,6 +52,7 @@ extension CoreState {
             if transaction.needsMemory { needs.insert(.denyOOM) }
             if !needs.isEmpty, isOverMemory {
                 demand.bytesOverLimit = transaction.commands.body.requests.byteCount
+                demand.groups = groupsWritten(by: 0..<transaction.count, in: transaction.commands.body)
             }
             if transaction.runsScripts { (demand.patience, demand.mayWriteAnyGroup) = (.forAllCores, true) }
         }
