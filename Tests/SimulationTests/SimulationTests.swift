@@ -24,6 +24,7 @@ import Testing
         (280_002_179, "a script reaches its core before the news that the cluster is up"),
         (280_004_127, "a time slice ends with a wave's last message, and mail comes during the next turn"),
         (290_013_587, "a key group becomes full between MULTI and EXEC"),
+        (310_006_137, "a write passes the limit of a key group just after a RESTORE"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

@@ -196,6 +196,9 @@ package struct CoreMemory {
 
     // MARK: Loads and copies
 
+    /// What is loaded or imported while no key may go is not charged to later writes, which would have to wait until all of it is evicted.
+    package mutating func excuseGrowth(of shard: borrowing Shard) { whole.forgetGrowth(of: shard) }
+
     /// Data comes that has fitted on a node before.
     package func noteCopy(at instant: Instant) {
         guard instant.nanoseconds > node.copiedAt.load(ordering: .relaxed) + Self.copyNanos / 16 else {

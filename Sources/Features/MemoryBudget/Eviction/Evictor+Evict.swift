@@ -119,8 +119,8 @@ extension Evictor {
         let (pressure, instant, growth) = (pressure(of: shard), moment.instant, growth(of: shard))
         work.noteExceeding(pressure.isOver, at: instant)
         defer {
-            // Growth from a load or a copy is not charged to clients' writes, but those still owe what they owed before.
-            let isCharged = pace == .ahead || work.hasAdmitted
+            // Keys that join a group because its rules have changed are not charged to writes, but those still owe what they owed before.
+            let isCharged = scope == .all || !shard.isRecountingGroups || work.hasAdmitted
             let unpaid = min(unpaidGrowth(of: shard), isCharged ? .max : work.unpaid)
             forgetGrowth(of: shard)
             work.unpaid = unpaid

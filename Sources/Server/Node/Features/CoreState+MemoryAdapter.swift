@@ -21,6 +21,8 @@ extension CoreState {
             if tuning.maxMemory > 0, let pace {
                 if pressure.isEvicting, memory.needsClientCount(at: instant) { countClientBytes() }
                 memory.evictAhead(on: &shard, locks: ordering.locks, pace: pace, at: moment)
+            } else if !pause.isTimed {
+                memory.excuseGrowth(of: shard)
             }
         }
         memory.compactIfDue(&shard, at: instant)
