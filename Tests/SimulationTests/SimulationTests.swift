@@ -25,6 +25,7 @@ import Testing
         (280_004_127, "a time slice ends with a wave's last message, and mail comes during the next turn"),
         (290_013_587, "a key group becomes full between MULTI and EXEC"),
         (310_006_137, "a write passes the limit of a key group just after a RESTORE"),
+        (340_009_924, "the last requests behind a step for the whole shard run in a turn without mail"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

@@ -105,7 +105,7 @@ extension Core where Ring: ~Copyable {
             state.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])
         }
-        if !state.outbox.isEmpty || state.office.needsFence { postMail() }
+        if !state.outbox.isEmpty || state.office.needsFence { postMail() } else { state.noteGate() }
     }
 
     mutating func postMail() {

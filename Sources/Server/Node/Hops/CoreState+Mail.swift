@@ -20,9 +20,13 @@ extension CoreState {
     /// Puts the turn's messages into the inboxes; `outbox.posted` then lists their recipients.
     mutating func publishMail() {
         ordering.waves.close(isLocking: false)
-        office.noteGate(hasWaiting: ordering.locks.hasWaitingAtGate)
+        noteGate()
         statistics.counters.messagesSent &+= UInt64(outbox.publish(through: &office))
     }
+
+    /// Tells the other cores whether anything waits behind a step that holds the whole shard: after each message, and in each turn.
+    @inline(__always)
+    mutating func noteGate() { office.noteGate(hasWaiting: ordering.locks.hasWaitingAtGate) }
 
     // MARK: Receiving
 
@@ -95,7 +99,7 @@ extension CoreState {
         if let wave { clock.enterWave(at: UnixMillis(rawValue: wave)) } else { advanceTime() }
         receive(message)
         if wave != nil { clock.leaveWave() }
-        office.noteGate(hasWaiting: ordering.locks.hasWaitingAtGate)
+        noteGate()
     }
 
     private mutating func receive(_ message: consuming Message) {
