@@ -51,11 +51,12 @@ private final class Cores {
         }
     }
 
-    func run(pace: EvictionPace? = .atLimit) {
+    func run(pace: EvictionPace? = .atLimit, isPaused: Bool = false) {
         for _ in 0..<200 {
             millis += 1
             for core in all {
-                core.memory.tendGroups(on: &core.shard, locks: NoLocks(), pace: pace, at: moment)
+                core.memory.tendGroups(
+                    on: &core.shard, locks: NoLocks(), pace: pace, isPaused: isPaused, at: moment)
             }
         }
     }
@@ -78,6 +79,17 @@ struct GroupLimitTests {
         #expect((475_000...500_000).contains(cores.bytes))
         #expect((70...170).contains(cores.all[3].shard.keyCount))
         #expect(!cores.all.contains { $0.memory.hasGroupWork } && cores.room == .made)
+    }
+
+    /// What is loaded is not charged to a core's next write. What it has stored during a pause is.
+    @Test(arguments: [false, true])
+    func aCoreOwesWhatItsWritesHaveAddedDuringAPause(isPaused: Bool) {
+        let cores = Cores(count: 2)
+        cores.apply(max: 100_000)
+        cores.store(200, on: cores.all[0])
+        cores.run(pace: nil, isPaused: isPaused)
+        let owed = cores.all[0].memory.groups.evictors[1]?.unpaidGrowth(of: cores.all[0].shard)
+        #expect(owed == (isPaused ? cores.bytes - 100_000 : 0))
     }
 
     @Test func withNothingToEvictWritesAreRefused() {

@@ -90,6 +90,7 @@ final class Simulation {
         scheduler.afterTurn = { [unowned self] cpu in
             guard cpu.world === primary.world, cpu.core.state.lending.isHome else { return }
             history.memory.sample(cpu.core.state.shard, of: cpu.index, before: nil)
+            if cpu.core.state.pause.isTimed { history.memory.notePause() }
         }
         scheduler.start(primary)
         _ = connect()

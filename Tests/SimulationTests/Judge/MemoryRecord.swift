@@ -48,6 +48,8 @@ final class MemoryRecord {
         if groupBytes > groupPeak { (groupPeak, groupPeakGrowers) = (groupBytes, growers) }
     }
 
+    func notePause() { for request in growers { request.hasMetPause = true } }
+
     /// Each core may add one request's growth to a limit, and to the 64th of it that a write does not wait for.
     /// - Parameter waitingBytes: the most that unanswered requests have carried. What has been admitted is stored.
     func judge(cores: Int, waitingBytes: Int) throws(Finding) {
@@ -61,8 +63,11 @@ final class MemoryRecord {
                 growers.filter { $0.operations.contains(where: \.template.command.isRename) }.last?.growth
                 ?? 0
             // Writes that have waited for their keys cannot wait again, and those keys may be all that their core could evict.
-            let hasWaited = growers.contains { $0.operations.contains { $0.time?.lateMillis ?? 0 > 0 } }
-            let excused = waitingBytes + unrefusable + moving + (hasWaited ? most / 8 : 0)
+            // During a pause no other core evicts for them.
+            let cannotWait = growers.contains {
+                $0.hasMetPause || $0.operations.contains { $0.time?.lateMillis ?? 0 > 0 }
+            }
+            let excused = waitingBytes + unrefusable + moving + (cannotWait ? most / 8 : 0)
             guard peak > most + most / 64 + cores * growthMax + excused else { continue }
             throw Finding(
                 .limit,

@@ -60,6 +60,8 @@ final class Request: CustomStringConvertible {
     var sent = (instant: Instant.past, wallMillis: Int64(0))
     /// By how many bytes it has made the shards grow.
     var growth = 0
+    /// It was among the last writes when a pause began, or has run during one.
+    var hasMetPause = false
     /// The expiries, while it ran, of keys that it has written. It may have given them their deadlines itself.
     var expiries: [Request] = []
     /// What it has changed in the serial history.

@@ -91,9 +91,12 @@ extension CoreMemory {
     package var hasGroupWork: Bool { !groups.due.isEmpty || groups.shared?.bells.hasRung(on: id) == true }
 
     /// The turn's work while `groups.isInUse`.
-    /// - Parameter pace: nil while no key may go.
+    /// - Parameters:
+    ///   - pace: nil while no key may go.
+    ///   - isPaused: the reason is a client pause. What comes in then is from writes that were under way, and they are charged for it.
     package mutating func tendGroups(
-        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace?, at moment: Moment
+        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace?, isPaused: Bool = false,
+        at moment: Moment
     ) {
         // Before the other cores hear of it, and evict for it.
         if pace != nil, let victim = shard.outgrownKey() {
@@ -103,7 +106,9 @@ extension CoreMemory {
         reviewChangedGroups(on: &shard)
         rotate(on: &shard, at: moment.instant)
         answerBells(dropsDebts: pace == nil)
-        if !groups.due.isEmpty { runSlices(on: &shard, locks: locks, pace: pace, at: moment) }
+        if !groups.due.isEmpty {
+            runSlices(on: &shard, locks: locks, pace: pace, isPaused: isPaused, at: moment)
+        }
         followStrain(on: &shard)
     }
 
@@ -151,7 +156,7 @@ extension CoreMemory {
     }
 
     private mutating func runSlices(
-        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace?, at moment: Moment
+        on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace?, isPaused: Bool, at moment: Moment
     ) {
         let end = Cycles.now() &+ Cycles.ticks(micros: EvictionWork.microsPerTurn)
         // Only reserved keys may be left for `maxmemory`: see `evictOwnKeys`.
@@ -163,8 +168,8 @@ extension CoreMemory {
                 evictor.readTotals()
                 guard let pace else {
                     evictor.surveyIfDue(&shard, isEvicting: false, at: moment)
-                    evictor.dropDebts()
-                    return evictor.forgetGrowth(of: shard)
+                    if !isPaused { evictor.forgetGrowth(of: shard) }
+                    return evictor.dropDebts()
                 }
                 let keepsDebts = isNodeFull && evictor.shared.owed > 0
                 evictor.evictAhead(on: &shard, locks: locks, pace: pace, keepsDebts: keepsDebts, at: moment)

@@ -16,7 +16,9 @@ extension CoreState {
                 let own =
                     !memory.groups.areEnforced
                     ? nil : pace == .ahead && shard.isRecountingGroups ? .atLimit : pace
-                memory.tendGroups(on: &shard, locks: ordering.locks, pace: own, at: moment)
+                let isPaused = pause.isTimed && memory.groups.areEnforced
+                memory.tendGroups(
+                    on: &shard, locks: ordering.locks, pace: own, isPaused: isPaused, at: moment)
             }
             if tuning.maxMemory > 0, let pace {
                 if pressure.isEvicting, memory.needsClientCount(at: instant) { countClientBytes() }
