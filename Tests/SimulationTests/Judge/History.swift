@@ -35,6 +35,8 @@ final class History {
     private var events = 0
     /// The request of the latest command. That command runs until its cost has been paid.
     private var running: Request?
+    /// If that command has lost its client's spelling on the way to a shard, as RANDOMKEY does: the oldest request that it can belong to.
+    private var possibleSender: Request?
 
     /// How far a time may lag, because cores look at the clock only now and then.
     private static let lagMillisMax: Int64 = 2
@@ -125,6 +127,7 @@ final class History {
         // A flush or SWAPDB looks at no deadline, so what expires next comes after it.
         running =
             operation?.template.isForWholeShards == true && operation?.template.writes == true ? nil : request
+        possibleSender = request == nil && command.keys.isEmpty ? oldestRequest(naming: command.name) : nil
         guard let operation, let request else { return }
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }
@@ -152,24 +155,30 @@ final class History {
         }
     }
 
+    private func oldestRequest(naming name: [UInt8]) -> Request? {
+        operations.filter { $0.key.name.elementsEqual(name) { $0 | 32 == $1 | 32 } }
+            .compactMap { owners[ObjectIdentifier($0.value)] }.min { $0.sentAt < $1.sentAt }
+    }
+
     fileprivate func noteRemoval(of name: [UInt8], in database: Int, deadline: UnixMillis?) {
         if deadline == nil { evictionCount += 1 }
         guard let key = space.numbers[name] else { return }
         let removal = Request(.removal(key: key, database: database, deadline: deadline))
         removal.ranAt = nextEvent()
         removals.append(removal)
-        let finder = deadline != nil && scheduler.running?.owedNanos ?? 0 > 0 ? running : nil
+        let isFound = deadline != nil && scheduler.running?.owedNanos ?? 0 > 0
+        let finder = isFound ? running : nil
         if let deadline {
             // A command sees deadlines at its own time, which it may have got before the clock was set back.
-            if deadline.rawValue
-                >= clockRange(since: finder?.sent ?? (scheduler.monotonic, scheduler.wallMillis)).upperBound
-            {
+            var sent = (instant: scheduler.monotonic, wallMillis: scheduler.wallMillis)
+            if isFound, let sender = running ?? possibleSender { sent = sender.sent }
+            if deadline.rawValue >= clockRange(since: sent).upperBound {
                 report(
                     Finding(
                         .early,
                         "\(name.summary) with the deadline \(deadline.rawValue) at \(scheduler.wallMillis)"))
             }
-            expired[key] = (deadline, finder?.sent.instant ?? scheduler.monotonic)
+            expired[key] = (deadline, sent.instant)
         }
         // The command that has found it expired comes after it, also if that command has paused meanwhile.
         let writer = accesses[key].last.map(\.request).flatMap { last in
