@@ -27,6 +27,7 @@ import Testing
         (310_006_137, "a write passes the limit of a key group just after a RESTORE"),
         (340_009_924, "the last requests behind a step for the whole shard run in a turn without mail"),
         (370_006_479, "RANDOMKEY finds a key expired at a time from before the clock was set back"),
+        (380_015_330, "a write to a key with read copies waits behind TAG.INVALIDATE on its own core"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

@@ -244,6 +244,8 @@ extension CoreState {
         let hasKeys = listLockKeys(of: call, to: &list)
         guard ordering.locks.areLocked(hasKeys ? list : nil) else { return nil }
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
+        // Its client's later writes go on, and whoever sees those must not find the old value in a copy.
+        if !caching.copies.table.isEmpty { revokeCopies(writtenBy: call.command, call.arguments) }
         let account = replyAccount(index)
         let asker = Asker.connection(connections[index].socket, ticket: awaitPlace(index, for: call))
         let single = outbox.smallBatch(for: id)

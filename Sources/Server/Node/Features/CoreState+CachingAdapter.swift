@@ -385,7 +385,7 @@ extension CoreState {
         }
     }
 
-    private func revokeCopies(writtenBy command: CommandID, _ arguments: Arguments) {
+    func revokeCopies(writtenBy command: CommandID, _ arguments: Arguments) {
         caching.copies.revoke(writtenBy: command, commands.profile(of: command), arguments, shard)
     }
 }
