@@ -66,7 +66,9 @@ def assert_follows(server, before, peak, tables=0):
 @pytest.mark.parametrize("kind", [kind if kind in QUICK else pytest.param(kind, marks=pytest.mark.long) for kind in DATA])
 def test_data(start, kind):
     store, remove = DATA[kind]
-    servers = primary, replica = start(LIMITS, cores=2), start(LIMITS, cores=2)
+    # By default anything up to 10 MiB of waste stays, depending on how many deletes follow the last pass of compaction.
+    directives = {**LIMITS, "active-defrag-ignore-bytes": "1mb"}
+    servers = primary, replica = start(directives, cores=2), start(directives, cores=2)
     follow(replica, primary)
     before = [server.rss() for server in servers]
     with primary.connect(timeout=60) as connection:
