@@ -15,10 +15,10 @@ extension Simulation {
             )
         }
         var hasEnded = false
-        // No disturbance lasts for longer.
+        // No disturbance lasts for longer. Cores that cannot evict do not sleep, so their turns add up while a queue of steps moves on.
         var isStuck: Bool {
             scheduler.monotonic > lastAnswer.at.advanced(byMillis: 3000)
-                || scheduler.turns > lastAnswer.turn + 20_000
+                || scheduler.turns > max(lastAnswer.turn, history.turnOfLastStart) + 20_000
         }
         scheduler.run(atMostMillis: .max / 2_000_000) {
             hasEnded = requestsLeft == 0 && clients.allSatisfy(\.isIdle)

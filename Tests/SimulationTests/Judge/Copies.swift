@@ -48,7 +48,7 @@ struct CopyJudge {
                         .joined())
             }
             earliest[place] = found
-            for version in versions[(known + 1)..<(found + 1)] {
+            for version in versions[(known + 1)..<(found + 1)] where !version.isExpiry {
                 for sibling in version.request?.versions ?? [] where sibling.place != place {
                     open.append((sibling.place, sibling.version, version.request))
                 }

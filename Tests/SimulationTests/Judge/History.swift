@@ -20,6 +20,8 @@ final class History {
     private(set) var accesses: [[Access]]
     private(set) var removals: [Request] = []
     private(set) var evictionCount = 0
+    /// The turn in which a command last ran for the first time.
+    private(set) var turnOfLastStart = 0
     /// The first one of each rule.
     private(set) var findings: [Finding] = []
 
@@ -131,6 +133,7 @@ final class History {
         guard let operation, let request else { return }
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }
+        if operation.ranAt == .max { turnOfLastStart = scheduler.turns }
         operation.ranAt = min(operation.ranAt, nextEvent())
         request.ranAt = min(request.ranAt, operation.ranAt)
         let all = operation.template.isForWholeShards ? Array(space.keys.indices) : keys

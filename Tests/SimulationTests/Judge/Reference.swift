@@ -89,6 +89,8 @@ final class Reference {
     struct Version {
         let state: KeyState
         var request: Request?
+        /// The request has only found the key expired. A copy may lose such a key before it gets the request's writes.
+        var isExpiry = false
     }
 
     let space: KeySpace
@@ -219,11 +221,14 @@ final class Reference {
         throws(Finding)
     {
         var changed: [(place: Place, version: Int)] = []
+        let now = request.operations.lazy.compactMap(\.time).first?.now.rawValue ?? 0
         for place in candidates {
             let state = shard.state(of: space.keys[place.key], in: place.database)
             guard state != versions[place]?.last?.state || certainly.contains(place) else { continue }
             changed.append((place, versions[place]?.count ?? 0))
-            versions[place]?.append(Version(state: state, request: request))
+            let isExpiry =
+                state == .absent && (0..<now).contains(versions[place]?.last?.state.deadline ?? -1)
+            versions[place]?.append(Version(state: state, request: request, isExpiry: isExpiry))
             changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt)
             for read in trackedReads.removeValue(forKey: place) ?? []
             where !request.operations.contains(where: { $0.template.isForWholeShards }) {
