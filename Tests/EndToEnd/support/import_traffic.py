@@ -20,12 +20,29 @@ NAMES = 40
 LEFT_OUT = {"SELECT", "MOVE", "SWAPDB", "DB", "FLUSHALL", "FLUSHDB", "ANY", "PFDEBUG", "RESTORE-ASKING"}
 # The fields that the two generators use most.
 FIELDS = ["0", "1", "2", "a", "b", "f", "g"]
+TIMEOUT_PLACES = {"BLMPOP": 1, "BZMPOP": 1, **dict.fromkeys(["BLPOP", "BRPOP", "BLMOVE", "BRPOPLPUSH", "BZPOPMIN", "BZPOPMAX"], -1)}
+
+
+def words_of(command):
+    return {(word.decode("latin-1") if isinstance(word, bytes) else str(word)).upper() for word in command}
 
 
 def is_left_out(command):
-    words = {(word.decode("latin-1") if isinstance(word, bytes) else str(word)).upper() for word in command}
+    words = words_of(command)
     # Coronet counts what such a trim removes in the stream's last deleted ID, and Redis does not.
     return bool(words & LEFT_OUT or "ACKED" in words and words & {"XADD", "XTRIM"})
+
+
+def persists_fields(command):
+    words = words_of(command)
+    return "HPERSIST" in words or {"HGETEX", "PERSIST"} <= words
+
+
+def with_short_wait(command):
+    """The key that a blocking command counts on may have expired."""
+    if command[0] in TIMEOUT_PLACES:
+        command[TIMEOUT_PLACES[command[0]]] = "0.01"
+    return command
 
 
 class Traffic:
@@ -33,6 +50,8 @@ class Traffic:
 
     def __init__(self, source, target, versions, seed):
         self.source, self.seed = source, seed
+        # A Redis replica ignores HPERSIST for a field whose deadline has passed by then, so it loses that field and has no copy to give.
+        self.may_persist_fields = not source.primary.is_redis or "valkey_version" in source.primary.info("server")
         with Client(source.primary) as first, Client(target.primary) as second:
             # Coronet has the options of both peers, so the peer's syntax is what both sides take.
             table = write_commands(second if target.primary.is_redis else first)
@@ -67,6 +86,7 @@ class Traffic:
             with contextlib.suppress(OSError, ConnectionClosed), Router(primaries) as router:
                 while not self.stop.wait(pause_seconds) and primaries == self.source.primaries:
                     key, commands = script.send(replies)
+                    commands = [("PING",) if not self.may_persist_fields and persists_fields(each) else each for each in commands]
                     replies = []
                     replies = router.send(key.encode(), commands)[1]
                     self.accepted.update(
@@ -89,7 +109,7 @@ class Traffic:
     def line(self, name, chance):
         write = chance.choice(self.lines)
         names = {key: f"{name}:{chance.randrange(4)}{key[-1]}" for key in write.keys}
-        commands = [[names.get(word, word) for word in command] for command in write.commands]
+        commands = [with_short_wait([names.get(word, word) for word in command]) for command in write.commands]
         return list(names.values()), [("DEL", *names.values()), *commands]
 
     def deadlines(self, key, chance):
@@ -109,6 +129,7 @@ class Traffic:
             else:
                 field = ("FIELDS", 1, "f")
                 count, expire, keep = ("HINCRBY", key, "f", 1), ("HPEXPIRE", key, millis, *field), ("HPERSIST", key, *field)
+                keep = keep if self.may_persist_fields else ("HEXPIRE", key, 5000, *field)
             yield key, [count, expire]
             yield key, [count, keep] if chance.random() < 0.3 else [count]
 
