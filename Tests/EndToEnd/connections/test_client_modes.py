@@ -79,7 +79,7 @@ def test_no_client_keeps_a_stale_value(server):
     ask(server, "ACL", "SETUSER", "app", "on", ">secret", "+@all", "-@admin", "~*")
     clients, checked = [CachingClient(server, seed) for seed in range(6)], 0
     with ThreadPoolExecutor(len(clients)) as pool, server.connect(timeout=120) as judge:
-        for _ in range(settings.by_tier(300, 10_000)):
+        for _ in range(60 if settings.SANITIZED else settings.by_tier(300, 10_000)):
             list(pool.map(CachingClient.work, clients))
             truth = {key: sorted(judge.ask("SMEMBERS", key)) for key in KEYS}
             for client in clients:

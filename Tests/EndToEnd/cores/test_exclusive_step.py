@@ -162,11 +162,11 @@ def test_a_long_script_holds_only_its_declared_keys(start, owners, in_multi):
 
 @pytest.mark.parametrize("in_multi", [False, True])
 def test_a_long_script_is_atomic_beside_other_keys(start, folder, in_multi):
-    # Under ThreadSanitizer the script runs for so long that others would get BUSY.
+    # On a slow machine the script runs for so long that others would get BUSY.
     patient = {"busy-reply-threshold": 120_000}
     primary = start(with_cores(2, dir=folder, **{"shard-reserve": "1gb", "appendonly": "yes", **patient}))
     replica = follow(start(), primary)
-    keys, calls = keys_on_each_core(2, 1), 10_000
+    keys, calls = keys_on_each_core(2, 1), 100 if settings.SANITIZED else 10_000
     script = ("EVAL", "for i = 1, ARGV[1] do redis.call('INCR', KEYS[1]) redis.call('INCR', KEYS[2]) end", 2, *keys, calls)
 
     def write():

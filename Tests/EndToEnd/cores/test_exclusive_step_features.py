@@ -165,7 +165,7 @@ def test_a_monitor_sees_each_command_of_a_step_once(node_with):
 
 def test_a_snapshot_and_a_replica_show_only_whole_transactions(node_with):
     primary, replica, is_over = node_with(), node_with(), threading.Event()
-    ask(primary, "EVAL", "for n = 1, 20000 do redis.call('SET', n, n) end", 0)
+    ask(primary, "EVAL", "for n = 1, ARGV[1] do redis.call('SET', n, n) end", 0, 500 if settings.SANITIZED else 20_000)
     ask(primary, "RPUSH", "names", *KEYS)
 
     def write():

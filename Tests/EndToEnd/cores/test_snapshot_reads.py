@@ -20,7 +20,7 @@ TAGS = keys_on_each_core(2, 1)
 # So many that some are on each core.
 CLIENTS = 16
 DEPTH = 20
-ROUNDS = settings.by_tier(100, 1000)
+ROUNDS = 5 if settings.SANITIZED else settings.by_tier(100, 1000)
 END, END_REPLY = encode("ECHO", "end"), b"$3\r\nend\r\n"
 
 # The commands that read two counters; the last reply holds both.

@@ -31,6 +31,9 @@ LONG = os.environ.get("CORONET_LONG", "") not in ("", "0")
 # CORONET_TIMED=1 also asserts wall-clock and CPU figures. They hold only if one test runs at a time on an idle machine.
 TIMED = os.environ.get("CORONET_TIMED", "") not in ("", "0")
 
+# CORONET_SANITIZED=1 says that the server under test is built with a sanitizer, which makes a command some hundred times slower.
+SANITIZED = os.environ.get("CORONET_SANITIZED", "") not in ("", "0")
+
 # CORONET_COMPRESS=1 has every node compress each string as soon as it is stored.
 COMPRESS = os.environ.get("CORONET_COMPRESS", "") not in ("", "0")
 
