@@ -85,6 +85,9 @@ extension Core where Ring: ~Copyable {
             if count < 0 { state.lost(socket, whileSending: false, errno: Int32(-count)) }
             guard count > 0, state.noteReceived(socket, bytes: count) else { return }
             state.connections[index].flags.insert(.receivesBulk)
+            // These bytes may have been sent after the turn began, by a client that knows of mail which has come since.
+            state.drainOlderMail()
+            guard state.isCurrent(socket) else { return }
             executeCarried(index)
             if count < wanted || state.slice.isOver { return }
             total += count

@@ -30,7 +30,7 @@ extension CoreState {
 
     // MARK: Receiving
 
-    /// Handles the mail that must come before the requests received in this turn (`PostOffice`, rule 4).
+    /// Handles the mail that must come before the requests received so far (`PostOffice`, rule 4). It follows each read from sockets.
     mutating func drainOlderMail() {
         guard office.takeInMail() else { return }
         office.orderMail()
