@@ -69,7 +69,7 @@ def test_a_cluster_with_a_migration_and_a_failover(cluster, browser):
         shows(browser, "#state.bad", "^Cluster down: 5,462 slots uncovered$")
     shows(browser, "#ring text", "^0\nof 16,384 slots served\nby 0 of 3 primaries$")
     shows(browser, "#nodes .bad", "cluster down")
-    shows(browser, "#health .bad", r"^\S+ and 1 more: it sees the cluster as down; [^\n]*$")
+    shows(browser, "#health .bad", rf"^\S+ and 1 more: it sees the cluster as down, because the primary {third.endpoint} has failed[^\n]*$")
     second.kill()
     shows(browser, "#state", "No answer")
 

@@ -265,7 +265,9 @@ def test_damage_inside_a_large_key_is_found_and_the_rest_is_kept(start, folder, 
 def test_a_key_of_300_mb_takes_little_extra_memory(start, kind, is_filled):
     size = 300_000_000
     # A growing arena prepares up to 64 MiB of huge pages ahead, whether a key travels or not.
-    primary, replica = (start({"huge-pages": "no"}, cores=2) for _ in range(2))
+    # The digests may take longer than the time between two pings, each of which moves the offset.
+    directives = {"huge-pages": "no", "repl-ping-replica-period": 1800, "repl-timeout": 3600}
+    primary, replica = (start(directives, cores=2) for _ in range(2))
     add(primary, [kind], size, element=100)
     if is_filled:
         ask(replica, "SET", "old", 1)

@@ -30,7 +30,9 @@ def program(commit: str = FIRST_WITH_CLUSTER) -> str:
             pytest.skip(f"this checkout lacks commit {commit}: set {variable} to its program")
         with tempfile.TemporaryDirectory() as folder:
             subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-            subprocess.run(["swift", "build", "--product", "coronet"], cwd=folder, check=True)
+            # Today's script, which takes half the time of plain `swift build`.
+            build = shutil.copy(settings.ROOT / "tuning/build", f"{folder}/tuning/build")
+            subprocess.run([build, "--product", "coronet"], check=True)
             shutil.copy(f"{folder}/.build/debug/coronet", f"{built}.new")
         os.rename(f"{built}.new", built)
     return str(built)
