@@ -31,6 +31,7 @@ import Testing
         (420_002_452, "a queue of steps locks all keys that could be evicted, and each waits for room"),
         (420_007_863, "the source of a BITOP expires before the result is in the AOF"),
         (430_029_694, "a request is received behind a large one in the middle of a turn, after more mail has come"),
+        (450_000_819, "a DEL finds a key expired that was so when it was watched"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

@@ -89,7 +89,7 @@ final class Reference {
     struct Version {
         let state: KeyState
         var request: Request?
-        /// The request has only found the key expired. A copy may lose such a key before it gets the request's writes.
+        /// The request has only found the key expired. That is none of its writes, neither for a copy nor for WATCH.
         var isExpiry = false
     }
 
@@ -229,7 +229,7 @@ final class Reference {
             let isExpiry =
                 state == .absent && (0..<now).contains(versions[place]?.last?.state.deadline ?? -1)
             versions[place]?.append(Version(state: state, request: request, isExpiry: isExpiry))
-            changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt)
+            if !isExpiry { changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt) }
             for read in trackedReads.removeValue(forKey: place) ?? []
             where !request.operations.contains(where: { $0.template.isForWholeShards }) {
                 let told =
