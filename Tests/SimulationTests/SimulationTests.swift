@@ -30,8 +30,15 @@ import Testing
         (380_015_330, "a write to a key with read copies waits behind TAG.INVALIDATE on its own core"),
         (420_002_452, "a queue of steps locks all keys that could be evicted, and each waits for room"),
         (420_007_863, "the source of a BITOP expires before the result is in the AOF"),
-        (430_029_694, "a request is received behind a large one in the middle of a turn, after more mail has come"),
+        (
+            430_029_694,
+            "a request is received behind a large one in the middle of a turn, after more mail has come"
+        ),
         (450_000_819, "a DEL finds a key expired that was so when it was watched"),
+        (
+            470_002_168,
+            "writes wait behind a relay for less than a millisecond, on a core with nothing to evict"
+        ),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

@@ -145,6 +145,11 @@ final class History {
             if command.way == .visit || request.mayBlock {
                 accesses[key].removeAll { $0.request === request }
             }
+            if let last = accesses[key].last?.request, last !== request, last.answeredAt > request.sentAt,
+                isAcrossCores(last)
+            {
+                request.hasMetLock = true
+            }
             // A key that had expired by the request's time may be removed while the request holds it.
             if let last = accesses[key].last, case .removal(_, _, let deadline?) = last.request.form,
                 deadline < command.now
@@ -156,6 +161,12 @@ final class History {
             if case .command = request.form { access.isFromCopy = command.way == .withoutOwner }
             accesses[key].append(access)
         }
+    }
+
+    /// A relay counts even for a command whose own keys are on one core.
+    private func isAcrossCores(_ request: Request) -> Bool {
+        request.operations.contains { !$0.visitedKeys.isEmpty }
+            || Set(request.operations.flatMap(\.keys).map { space.keys[$0].core }).count > 1
     }
 
     private func oldestRequest(naming name: [UInt8]) -> Request? {

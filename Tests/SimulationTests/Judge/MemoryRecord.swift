@@ -65,7 +65,7 @@ final class MemoryRecord {
             // Writes that have waited for their keys cannot wait again, and those keys may be all that their core could evict.
             // During a pause no other core evicts for them.
             let cannotWait = growers.contains {
-                $0.hasMetPause || $0.operations.contains { $0.time?.lateMillis ?? 0 > 0 }
+                $0.hasMetPause || $0.hasMetLock || $0.operations.contains { $0.time?.lateMillis ?? 0 > 0 }
             }
             let excused = waitingBytes + unrefusable + moving + (cannotWait ? most / 8 : 0)
             guard peak > most + most / 64 + cores * growthMax + excused else { continue }

@@ -62,6 +62,8 @@ final class Request: CustomStringConvertible {
     var growth = 0
     /// It was among the last writes when a pause began, or has run during one.
     var hasMetPause = false
+    /// Work across cores has had one of its keys while it was on its way.
+    var hasMetLock = false
     /// The expiries, while it ran, of keys that it has written. It may have given them their deadlines itself.
     var expiries: [Request] = []
     /// What it has changed in the serial history.
