@@ -39,6 +39,7 @@ import Testing
             470_002_168,
             "writes wait behind a relay for less than a millisecond, on a core with nothing to evict"
         ),
+        (480_026_667, "a key is to be evicted when only the later of a relay's two readers has run"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

@@ -238,7 +238,7 @@ extension CoreState {
             var terms = RelayBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
             if relay.batch.hasJudgedResults(on: side) {
                 // Between two members the batch's keys may be evicted too, since they may be all there are.
-                ordering.locks.setUnused(relay.batch.isBetweenMembers, part.place)
+                ordering.locks.setUnused(isOverMemory && relay.batch.mayLoseKeys, part.place)
                 defer { ordering.locks.setUnused(false, part.place) }
                 if waitsForRoom(step, toReceive: .visit) { return }
                 terms.refusal = refusalOfResult(of: step)

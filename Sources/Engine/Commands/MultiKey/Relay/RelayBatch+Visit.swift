@@ -137,8 +137,10 @@ extension RelayBatch {
             case .done, .failed:
                 member.state = step == .done ? .done : .failed
                 for use in own.indices {
-                    keys[Int(own[use].key)].usesDone += 1
-                    if own[use].isWritten { keys[Int(own[use].key)].writesDone += 1 }
+                    let key = Int(own[use].key)
+                    keys[key].usesDone += 1
+                    keys[key].lastDone = max(keys[key].lastDone, Int32(number))
+                    if own[use].isWritten { keys[key].writesDone += 1 }
                 }
             case .travel, .leave:
                 member.state = .underWay

@@ -23,7 +23,9 @@ package struct RelayBatch: ~Copyable {
         var writes: Int32 = 0
         var usesDone: Int32 = 0
         var writesDone: Int32 = 0
+        /// The last member that names the key, and the last such member that is done.
         var lastMember: Int32 = -1
+        var lastDone: Int32 = -1
         /// A member other than a pop writes the key, so an empty key may get elements.
         var mayGrow = false
     }
@@ -133,8 +135,14 @@ package struct RelayBatch: ~Copyable {
 
     package func hasJudgedResults(on side: Int) -> Bool { judgedSides & (1 << UInt8(side)) != 0 }
 
-    /// Whether no member is half done.
-    package var isBetweenMembers: Bool { progress.underWay == 0 }
+    /// Whether its keys may be evicted now. No member may be half done, and none may miss a key that a later one has already read.
+    package var mayLoseKeys: Bool {
+        guard progress.underWay == 0 else { return false }
+        for number in progress.firstOpen..<members.count where members[number].state == .waiting {
+            for use in members[number].uses where keys[Int(uses[use].key)].lastDone > number { return false }
+        }
+        return true
+    }
 
     /// Notes what the member has to wait for.
     private mutating func enterKeys(of member: inout RelayMember, _ call: borrowing Call) {
