@@ -13,20 +13,24 @@ from support.cluster import Cluster  # noqa: E402
 from support.futures import raising_unread_errors  # noqa: E402
 from support.pausing import pausing  # noqa: E402
 from support.server import Server, directories  # noqa: E402
+from support.timed import reads_timed  # noqa: E402
 
 
 def pytest_report_header():
     return [f"server under test: {settings.CORONET}", f"oracle: {settings.ORACLE}", f"long: {settings.LONG}"]
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items):
     """Without a server there is nothing to say: fail with the reason instead of a hundred stack traces."""
     if not os.path.exists(settings.CORONET):
         pytest.exit(f"{settings.CORONET} does not exist: build it or set CORONET", returncode=2)
     for item in items:
-        if settings.LONG or settings.PAUSES or item.get_closest_marker("long"):
+        if settings.FULL or settings.PAUSES or item.get_closest_marker("long"):
             # Appended, so that a test's own time-out takes precedence.
             item.add_marker(pytest.mark.timeout(1800))
+        if settings.FULL and reads_timed(item.function):
+            item.add_marker(pytest.mark.timed)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -320,6 +320,7 @@ def test_a_memcached_get_of_too_many_keys_is_not_protected(cache, count, leases)
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_the_cost_of_a_missing_key_does_not_grow_with_the_get(start):
     node = memcached.with_port(start, {"stampede-prefix": "page:"})
 

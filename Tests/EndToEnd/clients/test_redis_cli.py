@@ -137,6 +137,7 @@ def test_benchmark_as_a_cluster_client(start):
 
 @pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="redis-server takes them as they come")
 @pytest.mark.long
+@pytest.mark.timed
 def test_busy_cores_take_requests_up_together(start):
     node = start(cores=1)
     if "minimum waits" not in node.info("coronet")["kernel_interface"].split("; without")[0]:

@@ -57,6 +57,7 @@ def server(start, cores):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_a_million_keys_are_reclaimed_in_time(server):
     """Nobody reads the keys: only the node itself can find them."""
     with server.connect(timeout=60) as connection:
@@ -86,6 +87,7 @@ def _watch(connection, first: int, last: int) -> float:
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_background_cost(server):
     """A million keys, 16,000 of them running out each second: at most 5 % of one core for each core."""
     with server.connect(timeout=60) as connection:

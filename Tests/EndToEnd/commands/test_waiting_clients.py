@@ -73,6 +73,7 @@ def test_timeout_is_for_clients_that_are_silent(start):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_others_are_served_while_large_replies_are_made_in_vain(start):
     """On two cores, for clients that ask for more than can be copied, give up and come back."""
     server = start(cores=2)

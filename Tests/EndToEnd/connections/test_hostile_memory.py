@@ -255,6 +255,7 @@ def test_who_writes_before_it_reads_takes_no_memory_from_others(start, cores):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_a_long_pipeline_of_slow_commands_keeps_nobody_waiting(server):
     with server.connect() as connection:
         connection.command("SETBIT", "large", 8 * 100_000, 1)

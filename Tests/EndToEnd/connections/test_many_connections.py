@@ -99,6 +99,7 @@ def test_twenty_thousand(start, cores, files):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_idle_connections_are_cheap(start, cores):
     """Ten thousand that have each said something and now wait: at most 2 KiB each of our memory, and no CPU."""
     server = _start(start, IDLE + 150, cores=cores)
@@ -130,6 +131,7 @@ def test_what_a_burst_of_clients_took_comes_back(start, cores):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_an_idle_node_sleeps(start, cores):
     server = start(cores=cores)
     time.sleep(0.5)

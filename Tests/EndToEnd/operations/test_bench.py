@@ -108,6 +108,7 @@ def test_memcached():
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_a_rate_is_kept(server):
     result = good(bench(server.port, *SHORT, "--rate", 4000, "--pipeline", 4, "--duration", 3))
     assert result["offeredPerSecond"] == 4000
@@ -118,6 +119,7 @@ def test_a_rate_is_kept(server):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_random_arrivals_have_the_same_mean(server):
     result = good(bench(server.port, *SHORT, "--rate", 4000, "--poisson", "--duration", 1.5))
     assert 5600 <= result["operations"] <= 6400

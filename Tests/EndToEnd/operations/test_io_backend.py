@@ -16,6 +16,13 @@ from support.sandbox import CONTAINER, HAS_IO_URING, WrappedServer, needs_io_uri
 from support.server import Server
 
 pytestmark = pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="Redis has one backend")
+# What a command does is the same on each backend, so only the tour covers that.
+SOCKETS_AND_FILES = [
+    "tour", "access/test_tls.py", "connections/test_hostile_connections.py", "connections/test_large_replies.py",
+    "connections/test_large_requests.py", "connections/test_overload.py", "connections/test_unix_socket.py",
+    "cores/test_connection_migration.py", "cores/test_mixed_load.py", "operations/test_shutdown.py", "persistence/test_append_only.py",
+    "persistence/test_append_only_disk.py", "persistence/test_snapshots.py", "replication/test_replication_flows.py",
+]
 
 
 def backend(node):
@@ -106,9 +113,9 @@ def test_snapshot_buffers_stay_registered_until_memory_purge(tmp_path):
 
 @pytest.mark.long
 @needs_io_uring
-def test_the_quick_tier_passes_in_a_container():
-    environment = {name: value for name, value in os.environ.items() if name not in ("CORONET_LONG", "CORONET_TIMED")}
+def test_the_tests_of_sockets_and_files_pass_in_a_container():
+    environment = {name: value for name, value in os.environ.items() if name not in ("CORONET_LONG", "CORONET_TIMED", "CORONET_FULL")}
     tests = [sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", "-n", "2", "--dist", "loadfile", "-m", "not long"]
-    files = sorted(str(path) for path in Path(__file__).parents[1].glob("*/test_*.py") if path.parent.name != "tuning")
+    files = [str(Path(__file__).parents[1] / name) for name in SOCKETS_AND_FILES]
     result = subprocess.run(CONTAINER + tests + files, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout[-8000:] + result.stderr

@@ -29,6 +29,7 @@ def _may_run_first() -> bool:
 
 @pytest.mark.skipif(not _may_run_first(), reason="this system lets nobody run first")
 @pytest.mark.long
+@pytest.mark.timed
 def test_a_core_runs_first_while_it_leaves_others_some_time(start):
     server = start([("core-realtime", "yes")], cores=1)
     with server.connect() as client:
@@ -42,6 +43,7 @@ def test_a_core_runs_first_while_it_leaves_others_some_time(start):
 @pytest.mark.skipif(not _may_run_first(), reason="this system lets nobody run first")
 @pytest.mark.parametrize("when", ["saving", "no"])
 @pytest.mark.long
+@pytest.mark.timed
 def test_a_core_may_run_first_while_it_saves(start, folder, when):
     # A second for ten keys.
     server = start([("core-realtime", when), ("rdb-key-save-delay", "100000"), ("dir", folder)], cores=1)

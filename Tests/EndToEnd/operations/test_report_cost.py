@@ -81,6 +81,7 @@ def test_a_pipelined_report_shows_the_writes_before_it(node8):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_the_cost_of_info_does_not_grow_with_connections(start):
     def cost():
         before = node.cpu_seconds()

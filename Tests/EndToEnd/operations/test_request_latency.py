@@ -131,6 +131,7 @@ def test_the_p99_shows_a_wait(start, cause):
 
 @pytest.mark.long
 @pytest.mark.parametrize("cause", ["script", "disk", "replica"])
+@pytest.mark.timed
 def test_the_p99_is_that_of_the_clients(start, cause):
     node, delay = scene(start, cause)
     with connections(node, 50) as clients:
@@ -157,6 +158,7 @@ def test_a_stall_shows_although_the_last_request_of_a_shared_connection_has_just
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_the_p99_is_that_of_the_clients_under_overload(start):
     """Each request is short, but they arrive faster than the core runs them."""
     node, waits = start(cores=1), []
@@ -176,6 +178,7 @@ def test_the_p99_is_that_of_the_clients_under_overload(start):
 
 @pytest.mark.long
 @pytest.mark.parametrize("command", [("BLPOP", "empty", 0.5), ("WAIT", 1, 500), ("SET", "paused", 1)], ids=lambda command: command[0])
+@pytest.mark.timed
 def test_waits_that_were_asked_for_are_left_out(start, command):
     node = start(cores=2)
     with connections(node, 200) as clients, node.connect() as operator:

@@ -106,6 +106,7 @@ def test_a_file_that_cannot_be_opened_is_tried_again(disk, words):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_a_slow_disk_makes_writers_wait_and_nobody_else(disk):
     """everysec: when a sync takes longer than two seconds replies to writes wait for it; the loop goes on."""
     server = start_in(disk.path, cores=1, appendfsync="everysec")
@@ -138,6 +139,7 @@ def test_a_slow_disk_makes_writers_wait_and_nobody_else(disk):
 
 @pytest.mark.parametrize("words", ["BGREWRITEAOF", "FLUSHDB", "SWAPDB 1 2"])
 @pytest.mark.long
+@pytest.mark.timed
 def test_new_files_on_a_slow_disk_keep_nobody_waiting(disk, cores, words):
     """The manifest is replaced, with syncs."""
     server = start_in(disk.path, cores=cores, appendfsync="everysec")

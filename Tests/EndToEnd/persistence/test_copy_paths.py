@@ -427,12 +427,15 @@ def sized(size):
 
 def rows():
     kinds = itertools.cycle(("list", "hash", "set", "zset", "stream", "string", "list"))
+    modes = itertools.cycle(("idle", "written"))
     names = set(QUICK)
-    for path, mode in itertools.product(PATHS, ("idle", "written")):
-        sizes = ["small", "real"] if path.peer == "coronet" else ["real"]
+    for path in PATHS:
+        # A written row does all that an idle one does, but allows more memory for strings.
+        names.add(f"{path.name}-real-written")
+        if path.peer == "coronet":
+            names.add(f"{path.name}-small-idle")
         if path.title != "active_region" and (path.peer == "coronet" or (path.title, path.peer) == ("sync", "redis")):
-            sizes.append(f"huge:{next(kinds)}")
-        names.update(f"{path.name}-{size}-{mode}" for size in sizes)
+            names.add(f"{path.name}-huge:{next(kinds)}-{next(modes)}")
     names.update(f"{path}-huge:list-written" for path in ("sync", "slot_move", "passive_region"))
     names.update(f"sync_to_{peer}-small-written" for peer in ("redis8", "valkey"))
     return [pytest.param(name, marks=[] if name in QUICK else [pytest.mark.long]) for name in sorted(names)]

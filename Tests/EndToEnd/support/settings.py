@@ -31,6 +31,9 @@ LONG = os.environ.get("CORONET_LONG", "") not in ("", "0")
 # CORONET_TIMED=1 also asserts wall-clock and CPU figures. They hold only if one test runs at a time on an idle machine.
 TIMED = os.environ.get("CORONET_TIMED", "") not in ("", "0")
 
+# CORONET_FULL=1 uses the full sizes, as each of those two does.
+FULL = LONG or TIMED or os.environ.get("CORONET_FULL", "") not in ("", "0")
+
 # CORONET_SANITIZED=1 says that the server under test is built with a sanitizer, which makes a command some hundred times slower.
 SANITIZED = os.environ.get("CORONET_SANITIZED", "") not in ("", "0")
 
@@ -75,4 +78,4 @@ def scaled(short, long):
 
 def by_tier(quick, full):
     """A size for the quick tier, or the full one for the long tier."""
-    return full if TIMED or LONG else quick
+    return full if FULL else quick

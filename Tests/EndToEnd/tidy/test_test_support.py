@@ -25,3 +25,19 @@ def test_a_guard(tmp_path, body, pauses, complaint):
         env={**os.environ, "PYTHONPATH": str(TESTS), "CORONET_PAUSES": pauses}, cwd=tmp_path, capture_output=True, text=True)
     assert result.returncode == (1 if complaint else 0), result.stdout
     assert (complaint or "1 passed") in result.stdout
+
+
+def test_the_long_tier_finds_the_tests_that_must_run_alone(tmp_path):
+    (tmp_path / "test_small.py").write_text(
+        "import pytest\nfrom support import settings\n"
+        "def limit(): return 1 if settings.TIMED else 30\n"
+        "def wait(again): return wait(False) if again else limit()\n"
+        "def test_itself(): assert settings.TIMED\n"
+        "def test_helper(): assert [wait(True) for _ in range(2)]\n"
+        "@pytest.mark.timed\ndef test_marked(): pass\n"
+        "def test_sized(): assert settings.by_tier(1, 2)\n")
+    found = subprocess.check_output(
+        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "conftest", "-c", TESTS / "pytest.ini",
+         "--rootdir", tmp_path, "--confcutdir", tmp_path, tmp_path, "-q", "--collect-only", "-m", "timed"],
+        env={**os.environ, "PYTHONPATH": str(TESTS), "CORONET_FULL": "1"}, cwd=tmp_path, text=True)
+    assert [line.partition("::")[2] for line in found.splitlines() if "::" in line] == ["test_itself", "test_helper", "test_marked"]
