@@ -85,6 +85,8 @@ DIFFERENCES = [
     Difference(8, "HELLO", "lists the module of vector sets", lambda _, ours, theirs: "vectorset" in repr(theirs) and (
         without(ours, b"version", b"id", b"modules") == without(theirs, b"version", b"id", b"modules"))),
     Difference(8, "LSET LINDEX", "finds an element at the lowest index", lambda words, _, __: words[2:3] == [_LOWEST]),
+    Difference(8, "LSET", "cuts the index to 32 bits", lambda words, ours, _: (
+        _refused(ours, "index out of range") and abs(int(words[2])) >= 2**31)),
     Difference(8, "SORT SORT_RO", "does not take an empty string for 0", lambda words, ours, theirs: (
         _refused(theirs, "converted into double") and isinstance(ours, list) and (b"" in ours or b"LIMIT" in words))),
     Difference(8, "DUMP FUNCTION", "writes a later RDB version", lambda _, ours, theirs: (
