@@ -43,6 +43,9 @@ def random_command(templates: list[str], chance: random.Random) -> list[str]:
     if {"0.001", "BLOCK", "BY"} & set(arguments) or [name, *arguments[:1]] == ["ZADD", "names"] or len(arguments) > 20:
         return [name, *arguments]
     words = [chance.choice(BAD) if place > 0 and chance.random() < 0.01 else word for place, word in enumerate(arguments)]
+    # For SORT an empty weight is 0 in Redis 7 and here, but an error in Redis 8, which would then store nothing.
+    if name == "SET" and words[0].startswith("weight:"):
+        words[1] = words[1] or "x"
     # Redis 7.0 lacks AGGREGATE COUNT.
     return [name, *("x" if pair == ("AGGREGATE", "COUNT") else pair[1] for pair in zip([name, *words], words, strict=False))]
 
