@@ -1,5 +1,7 @@
 """Every write in families/ reaches the AOF, replicas, notifications, WATCH, the proxy and a migrating slot."""
 
+import random
+
 import pytest
 
 from support import settings
@@ -118,15 +120,16 @@ def test_notifications_and_watch(start):
 
 
 def test_through_the_proxy_into_a_migrating_slot(cluster):
-    source, target = cluster.start(2, {"cluster-node-timeout": 15000})
+    source, target = cluster.start(2)
     cluster.form(primaries=2)
     table = [write for write in writes(ONE_CORE) if not write.is_standalone]
     with Proxy("--cluster", source, "--cpus", "0") as proxy, proxy.connect() as client, Server() as plain, plain.connect() as other:
         for write in table:
             run(client, *write.setup)
             run(other, *write.setup)
-        # Slots of another core keep the migration open after this one has been copied.
-        run(client, *(["SET", f"{{c}}{number}", "x" * 1000] for number in range(600)))
+        # A slot of another core keeps the migration open after this one has been copied: for a minute, or until it is emptied.
+        ballast = [f"{{c}}{number}" for number in range(3000)]
+        run(client, *(["SET", key, random.randbytes(5000).hex()] for key in ballast))
         ranges = [slot(tag) for tag in (b"b", b"c") for _ in range(2)]
         source.run("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", *ranges, "NODE", target.id, "MAXRATE", 500_000)
         eventually(lambda: stored_keys(target) > 0, "no key has arrived")
@@ -134,6 +137,7 @@ def test_through_the_proxy_into_a_migrating_slot(cluster):
             for write in table:
                 assert run(client, write.command) == run(other, write.command) or write.is_random, write.line
             wanted = state(proxy, table)
+        run(client, ["DEL", *ballast])
         assert outcome(source)["state"] == "success"
         assert state(target, table) == state(proxy, table) == wanted
         fixed = [write for write in table if not write.is_random]

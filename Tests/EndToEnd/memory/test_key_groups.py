@@ -255,7 +255,10 @@ def test_a_reserve_does_not_pay_for_what_others_have_caused(start, cores, excess
         elif excess == "one large value":
             other.ask("SETRANGE", "b", 7 * MIB, "x")
         else:
+            # Filling alone ends just at the limit, with no excess.
+            other.ask("CONFIG", "SET", "maxmemory", "9mb")
             wait_for(lambda: isinstance(other.ask("APPEND", f"b:{random.random()}", "x" * 60_000), ErrorReply), seconds=60, every=0)
+            other.ask("CONFIG", "SET", "maxmemory", "8mb")
         mixed = ["a:0", "v", *(word for number in range(10) for word in (f"c:{number}", VALUE))]
         wait_for(lambda: str(ask(node, "MSET", *mixed)).startswith("OOM"), seconds=60)
         for number in range(10):
