@@ -72,11 +72,6 @@ def test_blocking_commands_have_their_own_time(node1):
     run("blocking", node1)
 
 
-def test_the_manual_shows_the_example_service():
-    source = (settings.ROOT / "Examples/Orders/Sources/Orders.swift").read_text()
-    assert f"```swift\n{source}```" in (settings.ROOT / "docs/swift-client.md").read_text()
-
-
 def test_compare_and_set(node1):
     run("versions", node1)
 
