@@ -159,6 +159,7 @@ def test_changed_and_removed_times(server):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_a_life_begins_when_the_command_is_executed(node):
     """Not with the turn in which it came: behind slow commands it would be over before anybody hears of it."""
     with node.connect(timeout=60) as connection:

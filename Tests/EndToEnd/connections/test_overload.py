@@ -8,6 +8,7 @@ import pytest
 
 from support.proxy import Proxy
 from support.resp import Connection, encode
+from support.sandbox import needs_io_uring
 from support.waiting import wait_for
 
 # 10 ms of work, whatever the build.
@@ -32,7 +33,7 @@ def send_until_kept_out(server, request, count_max):
     pytest.fail("every connection was accepted")
 
 
-@pytest.mark.parametrize("backend", ["io_uring", "epoll"])
+@pytest.mark.parametrize("backend", [pytest.param("io_uring", marks=needs_io_uring), "epoll"])
 def test_new_clients_wait_outside_and_no_request_is_lost(start, folder, backend):
     path = str(folder / "socket")
     node = start(directives={"io-backend": backend, "unixsocket": path})

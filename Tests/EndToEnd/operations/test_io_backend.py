@@ -22,6 +22,8 @@ SOCKETS_AND_FILES = [
     "connections/test_large_requests.py", "connections/test_overload.py", "connections/test_unix_socket.py",
     "cores/test_connection_migration.py", "cores/test_mixed_load.py", "operations/test_shutdown.py", "persistence/test_append_only.py",
     "persistence/test_append_only_disk.py", "persistence/test_snapshots.py", "replication/test_replication_flows.py",
+    "connections/test_silent_peers.py", "connections/test_many_connections.py", "connections/test_client_limits.py",
+    "proxy/test_proxy_faults.py",
 ]
 
 

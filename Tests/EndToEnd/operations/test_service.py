@@ -110,6 +110,7 @@ def test_ready_means_that_the_data_is_there(manager, folder):
 
 
 @pytest.mark.long
+@pytest.mark.timed
 def test_watchdog(tmp_path):
     """A living node pets the watchdog; one whose cores do not turn leaves it alone."""
     manager = Manager(str(tmp_path / "notify"))
