@@ -86,7 +86,12 @@ private func seeds(_ quick: UInt64, _ long: UInt64) -> Range<UInt64> { 0..<(Test
         try #require(network.run(atMost: 10_000) { cluster.primaries.contains { $0 != 0 } })
         #expect(network.ask(cluster.primaries.last ?? 0, "SET", SimulatedCluster.tag, "new") == "+OK\r\n")
         #expect(network.millis - start <= Self.timeout + 1500)
-        // Neither cut off nor just woken does the old primary take a write.
+        // Neither cut off for the timeout nor just woken does the old primary take a write. Each side counts from the last message
+        // that it got, so the election can end first. The old primary notices in the next tick of 100 ms.
+        let lastMessage = start + network.delayMillisMax
+        if fault == .partition {
+            network.run(millis: max(0, lastMessage + Self.timeout + 100 - network.millis))
+        }
         network.setFrozen(0, false)
         if fault != .crash { #expect(network.ask(0, "SET", SimulatedCluster.tag, "old").hasPrefix("-")) }
     }
