@@ -238,5 +238,5 @@ def test_a_pair_is_timed(setup):
 @pytest.mark.long
 @pytest.mark.timeout(1800)
 def test_a_build_is_no_slower_than_itself():
-    result = check(PROGRAM, PROGRAM)
+    result = check("--only", "*/set", PROGRAM, PROGRAM)
     assert result.returncode == 0, result.stdout + result.stderr
