@@ -98,7 +98,7 @@ def test_the_cpu_targets_are_measured_beside_every_peer_and_a_baseline():
     names = ["coronet", "baseline", *lineup.PEERS]
     result = measure("target-cpu", {"load": {"keys": 1000, "seconds": 0.1}}, names)
     assert result.servers("target-cpu") == names
-    assert [row[-1] in ("met", "MISSED") and "-" not in row for row in targets.rows(result)[1]] == [True] * 5
+    assert [row[-1] in ("met", "MISSED") and "-" not in row for row in targets.rows(result)[1]] == [True] * 6
 
 
 def test_a_peer_takes_the_latency_target_too():

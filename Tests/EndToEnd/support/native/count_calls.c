@@ -20,14 +20,16 @@ static atomic_ulong allocations, references;
 // 0: not asked yet, 1: a core, 2: some other thread. Cores are named core-N before they start to work.
 static __thread int kind;
 static const char *prefix = "core-";
+static char main_name[17];
 
 static int is_core(void) {
     if (kind == 0) {
         char name[17] = {0};
         prctl(PR_GET_NAME, name);
-        // The main thread names a core's thread from within it: an unnamed one is asked again.
+        // A new thread has the main thread's name until it has named itself. Only then is it asked again: each question is a system
+        // call, which would count as one of the server's.
         if (strncmp(name, prefix, strlen(prefix)) == 0) kind = 1;
-        else return 0;
+        else if (strcmp(name, main_name) != 0 || gettid() == getpid()) kind = 2;
     }
     return kind == 1;
 }
@@ -57,5 +59,6 @@ static void report(int signal) {
 
 __attribute__((constructor)) static void start(void) {
     if (getenv("COUNT_CALLS_THREADS")) prefix = getenv("COUNT_CALLS_THREADS");
+    prctl(PR_GET_NAME, main_name);
     signal(SIGUSR2, report);
 }
