@@ -121,7 +121,7 @@ def test_watchdog(tmp_path):
         for _ in range(2):
             manager.wait_for("WATCHDOG=1", 8)
         with server.connect(timeout=40) as connection:
-            connection.send(encode("DEBUG", "SLEEP", "9"))
+            connection.send(encode("DEBUG", "SLEEP", "11"))
             began = time.monotonic()
             # Half of the watchdog's time later the silence is noticed, by the next report at the latest.
             assert all(moment < 6.5 for moment in _pets(manager, began, began + 9))
