@@ -16,7 +16,7 @@ from support import settings
 from support.digest import differences, digest
 from support.import_sides import Sharded, Standalone
 from support.import_traffic import SHORT_TTL_MILLIS_MAX, Traffic
-from support.importing import BINARIES, following
+from support.importing import BINARIES, following, run
 from support.routing import Router
 from support.waiting import wait_for
 
@@ -118,6 +118,21 @@ def import_under_events(source_kind, target_kind, seed):
     ("redis8", "coronet", 2), ("valkey", "coronet", 9), ("coronet", "redis8", 3), ("coronet", "valkey", 10)])
 def test_the_copy_is_equal(source, target, seed):
     import_under_events(source, target, seed)
+
+
+@pytest.mark.parametrize("shape", [Standalone, Sharded])
+def test_a_function_library_that_is_under_way_reaches_the_targets_next_primary(shape):
+    with Standalone(settings.CORONET, 1, {}) as source, shape(settings.CORONET, 1, {}) as target:
+        with following(target.primary, source.primary, "--timeout", 40) as tool:
+            tool.wait_until_caught_up()
+            run(target.primary, "CONFIG SET min-replicas-to-write 5")
+            with source.primary.connect() as client:
+                assert client.ask("FUNCTION", "LOAD", "#!lua name=late\nredis.register_function('late', function() end)") == b"late"
+            tool.wait_until(lambda: "refused a function library" in tool.output)
+            target.kill_primary()
+            tool.process.terminate()
+            assert tool.process.wait(120) == 0, tool.output
+        assert_equal(source, target)
 
 
 @pytest.mark.long

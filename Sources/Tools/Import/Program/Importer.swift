@@ -176,7 +176,9 @@ package final class Importer {
         do {
             // The target comes last: what it had confirmed before must still be there.
             let isSourceSteady = try options.isFromMemcached || watchSource()
-            let isSteady = try watchTarget() && isSourceSteady
+            var isSteady = try watchTarget() && isSourceSteady
+            // Only now, so that a target that has a new primary is not asked at its old one for ever.
+            if isSourceSteady, try copyChangedFunctions() { isSteady = try watchTarget() && isSteady }
             (answeredAt, isWaiting) = (SystemClock.monotonic, false)
             return isSteady
         } catch let error as ImportError {
@@ -220,12 +222,6 @@ package final class Importer {
                 "Copying \(counted(missing.count, "shard")) again, because slots of the source have moved.")
             try start(missing, needsPurge: true)
         }
-        if context.hasFunctionChange.exchange(false, ordering: .relaxed) {
-            do { try copyFunctions(of: layout) } catch {
-                context.hasFunctionChange.store(true, ordering: .relaxed)
-                throw error
-            }
-        }
         return true
     }
 
@@ -268,6 +264,18 @@ package final class Importer {
         try startAll(emptying: true)
         mustStartOver = false
         return false
+    }
+
+    /// Returns whether there was a change to copy.
+    private func copyChangedFunctions() throws -> Bool {
+        guard let layout = context.source.withLock({ $0 }),
+            context.hasFunctionChange.exchange(false, ordering: .relaxed)
+        else { return false }
+        do { try copyFunctions(of: layout) } catch {
+            context.hasFunctionChange.store(true, ordering: .relaxed)
+            throw error
+        }
+        return true
     }
 
     /// Gives every primary of the target the source's libraries. Those that the import has brought and the source has deleted go.
