@@ -1,3 +1,4 @@
+import ClusterAdmin
 import Commands
 import Synchronization
 import Wire
@@ -40,6 +41,7 @@ final class TargetWriter {
     var isRepairing = false
     var idle: Pipe.Idle = {}
     private(set) var problem = ""
+    /// The error that it has thrown is that the target is full.
     private(set) var lacksMemory = false
     private(set) var storedCount = 0
     private(set) var keptCount = 0
@@ -52,6 +54,8 @@ final class TargetWriter {
     private var keyBytes = ByteBuffer()
     private var keyEnds = [0]
     private var byteCount = 0
+    /// The first reply of the present primary that says that it is full.
+    private var refusalForMemory: String?
 
     init(_ context: ImportContext) {
         (self.context, rule) = (context, context.deadlineRule.withLock { $0 })
@@ -158,6 +162,7 @@ final class TargetWriter {
             }
         }
         let node = pipe.address
+        refusalForMemory = nil
         do {
             try pipe.read(left.count, wait) { reply in
                 let sent = left.removeFirst()
@@ -169,6 +174,11 @@ final class TargetWriter {
                     doubts.formUnion(sent.written.map(key))
                 }
             }
+            guard let refusalForMemory else { return }
+            // The layout may be older than the keys that the primary can evict.
+            let info = infoFields(of: try pipe.run(["INFO"], nil, wait).text)
+            lacksMemory = !Layout.Shard(primary: node, slots: [], info: info).mayRefuseByChance
+            if lacksMemory { throw ImportError(refusalForMemory) }
         } catch let failure as LinkError {
             lose(left, on: node, failure)
         }
@@ -189,8 +199,11 @@ final class TargetWriter {
         if reply.byte(at: 0) == UInt8(ascii: "-") {
             let (error, name) = (reply.extracting(1..<reply.byteCount - 2).text, key(keys.lowerBound))
             problem = "\(node) refused the key \(name.shown): \(error)"
-            lacksMemory = error.hasPrefix("OOM")
-            let isFinal = isRepairing && !doubts.contains(name) || lacksMemory || error.hasPrefix("NOPERM")
+            if error.hasPrefix("OOM") {
+                refusalForMemory = refusalForMemory ?? problem
+                return false
+            }
+            let isFinal = isRepairing && !doubts.contains(name) || error.hasPrefix("NOPERM")
             if isFinal, !Pipe.isPassing(error) { throw ImportError(problem) }
             return false
         }

@@ -288,8 +288,9 @@ package final class Importer {
             }
             libraries.merge(own) { first, _ in first }
         }
-        for primary in context.target.withLock({ $0.shards.map(\.primary) })
+        for shard in context.target.withLock({ $0.shards })
         where !libraries.isEmpty || !copiedLibraries.isEmpty {
+            let primary = shard.primary
             let present = try target.client.libraries(of: primary) ?? [:]
             let gone = copiedLibraries.filter { libraries[$0] == nil && present[$0] != nil }
             let commands =
@@ -300,8 +301,9 @@ package final class Importer {
             for case .error(let text) in commands.isEmpty
                 ? [] : try target.client.pipeline(commands, on: primary)
             {
-                throw Pipe.failure(
-                    String(decoding: text, as: UTF8.self), of: "a function library", on: primary)
+                let error = String(decoding: text, as: UTF8.self)
+                let failure = Pipe.failure(error, of: "a function library", on: primary)
+                throw error.hasPrefix("OOM") && shard.mayRefuseByChance ? LinkError("\(failure)") : failure
             }
         }
         copiedLibraries = Set(libraries.keys)

@@ -29,6 +29,16 @@ struct Layout: Sendable {
             return (counts["subexpiry"] ?? counts["keys_with_volatile_items"]).map { $0 != "0" } ?? isCoronet
         }
 
+        /// Whether a write that it has refused for lack of memory may succeed if it is sent again. Redis 8 refuses a write when one
+        /// random sample of a sparse table finds no key, although it has keys that it may evict.
+        var mayRefuseByChance: Bool {
+            guard !isCoronet, info["valkey_version"] == nil else { return false }
+            let policy = info["maxmemory_policy"] ?? ""
+            if policy.hasPrefix("allkeys") { return !databases.isEmpty }
+            return policy.hasPrefix("volatile")
+                && databases.contains { keyCount(in: $0) > lastingKeyCount(in: $0) }
+        }
+
         /// The databases that have keys.
         var databases: [Int] {
             info.keys.compactMap { $0.hasPrefix("db") ? Int($0.dropFirst(2)) : nil }.sorted()
