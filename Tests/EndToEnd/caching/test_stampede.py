@@ -58,6 +58,16 @@ def test_the_first_reader_gets_the_miss_and_the_others_the_value(cache, protocol
                 assert readers[0].ask("PING") == b"PONG"
 
 
+def test_a_read_that_has_its_reply_does_not_count_as_waiting(cache):
+    with cache.connect() as loader:
+        for key in fresh_keys(10):
+            assert loader.ask("GET", key) is None
+            with cache.readers(key, 6) as readers:
+                loader.ask("SET", key, "row")
+                assert [parse(reader.read()) for reader in readers] == [b"row"] * 6
+                assert cache.waiting() == 0
+
+
 @pytest.mark.parametrize("rules, fills", [
     ("~* +@read", False), ("%R~page:* ~other:* +@all", False), ("~page:* +get +setex", True), ("~* +get (%W~page:* +set)", True)])
 def test_only_a_user_who_may_write_the_key_takes_its_lease(cache, rules, fills):

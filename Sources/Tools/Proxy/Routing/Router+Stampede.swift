@@ -230,6 +230,8 @@ extension Router {
     func endReadWaits(of client: Client) {
         guard let waits = client.readWaits.take() else { return }
         readRepeats.clients[client.id] = nil
+        // So that `proxy_waiting_reads` has fallen by the time that the client has its replies.
+        readRepeats.wake(at: now)
         client.send(waits.output.count, of: waits.output)
         schedule(client)
         if client.isQuitting || client.hasEndedInput { resumeLater(client) }
