@@ -93,7 +93,11 @@ struct Envelope: @unchecked Sendable {
         return unsafe fence._withUnsafeGuaranteedRef(body)
     }
 
-    func dropFence() { unsafe contents.pointee.fence.take()?.release() }
+    func dropFence() {
+        guard hasFence else { return }
+        withFence { $0.noteDone() }
+        unsafe contents.pointee.fence.take()?.release()
+    }
 }
 
 /// Envelopes in their order. It owns them.

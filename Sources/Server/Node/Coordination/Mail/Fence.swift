@@ -11,12 +11,21 @@ final class Fence: @unchecked Sendable {
     /// Twice its time, plus one if it is complete. Until then the time is the earliest that it may get.
     private let state = Atomic<UInt64>(0)
     private let hasRaisedClocks = Atomic<Bool>(false)
+    /// How many of `recipients` are done with it. Its reference count would not order their reads before the sender's next writes.
+    private let doneCount = Atomic<Int>(0)
 
     init() {}
 
-    /// Prepares it for another turn. Nobody else may hold it.
+    /// A recipient will not look at it again.
+    func noteDone() { doneCount.wrappingAdd(1, ordering: .releasing) }
+
+    /// Whether all recipients are done with it. On the sender.
+    var isFree: Bool { doneCount.load(ordering: .acquiring) == recipients.count }
+
+    /// Prepares it for another turn. It must be free.
     func reset() {
         recipients.removeAll()
+        doneCount.store(0, ordering: .relaxed)
         state.store(0, ordering: .relaxed)
         hasRaisedClocks.store(false, ordering: .relaxed)
     }

@@ -64,7 +64,7 @@ struct PostOffice: ~Copyable {
 
     /// This turn's fence, from its first envelope on.
     private var fence: Fence?
-    /// The fences of earlier turns. One that no recipient holds any more is reused.
+    /// The fences of earlier turns. One that all its recipients are done with is reused.
     private var earlierFences = UniqueArray<Fence>()
     private var lastFenceTime: UInt64 = 0
     /// The cores that have had requests since the last fence, each once.
@@ -137,7 +137,7 @@ struct PostOffice: ~Copyable {
     @inline(never)
     private mutating func openFence() {
         var index = 0
-        while index < earlierFences.count, !isKnownUniquelyReferenced(&earlierFences[index]) { index += 1 }
+        while index < earlierFences.count, !earlierFences[index].isFree { index += 1 }
         if index < earlierFences.count { earlierFences.swapAt(index, earlierFences.count - 1) }
         let opened = index < earlierFences.count ? earlierFences.removeLast() : Fence()
         opened.reset()
