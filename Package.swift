@@ -9,7 +9,7 @@ let house: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
 ]
 
-// The node's hot functions side by side, on a few pages of its code instead of all over it: docs/architecture.md, "Design choices".
+// The node's hot functions side by side, on a few pages of its code instead of all over it: perf/docs/design.md.
 // Unsafe flags, since no setting names them. On the program alone: a package that depends on a library of ours is not concerned.
 let orderedFunctions: LinkerSetting = .unsafeFlags(
     [

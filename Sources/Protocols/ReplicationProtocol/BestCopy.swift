@@ -33,7 +33,7 @@ package struct DataCopy: Equatable, Sendable {
     }
 }
 
-/// Whose data a shard keeps when its primary has restarted. The cases are the rows of the table in Tests/docs/design-cluster.md; the first
+/// Whose data a shard keeps when its primary has restarted. The cases are the rows of the table in docs/internals/design-cluster.md; the first
 /// that applies decides.
 package enum BestCopy: Int, CaseIterable, Sendable {
     case replicaHasNoCopy = 1

@@ -1,4 +1,4 @@
-"""Which copy a shard keeps when its nodes restart (see Tests/docs/design-cluster.md), and slots that move during a failover."""
+"""Which copy a shard keeps when its nodes restart (see docs/internals/design-cluster.md), and slots that move during a failover."""
 
 import shutil
 

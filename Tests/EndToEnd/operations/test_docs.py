@@ -10,7 +10,7 @@ import pytest
 from support.settings import CORONET, REDIS_CLI, ROOT
 
 MANUAL = sorted((ROOT / "docs").glob("*.md"))
-OTHERS = sorted(page for top in ("Sources", "Tests", "perf", "tuning") for page in (ROOT / top).rglob("*.md"))
+OTHERS = sorted(page for top in ("docs/internals", "Sources", "Tests", "perf", "tuning") for page in (ROOT / top).rglob("*.md"))
 PAGES = [ROOT / "README.md", *MANUAL, *(page for page in OTHERS if "/." not in str(page.relative_to(ROOT)))]
 
 

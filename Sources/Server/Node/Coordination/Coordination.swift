@@ -1,4 +1,4 @@
-// Coordination: the three ways in which a core gets work done on another. docs/architecture.md follows a request through each.
+// Coordination: the three ways in which a core gets work done on another. docs/internals/architecture.md follows a request through each.
 //
 //   A wave carries a turn's requests to the owners of their keys, one batch each, and brings back the replies (`Wave`, `HopBatch`).
 //   A step locks keys on several shards in one order, runs rounds at one time, and releases them (`Step`, `Stage`).
