@@ -47,14 +47,23 @@ def test_links_resolve():
     assert [f"{page}: {link}" for page in PAGES for link in broken_links(page)] == []
 
 
+def test_links_resolve_in_the_tarball(tmp_path):
+    subprocess.run([ROOT / "tuning/package/copy-manual", tmp_path], check=True, timeout=120)
+    assert [f"{page}: {link}" for page in tmp_path.rglob("*.md") for link in broken_links(page)] == []
+    for page in MANUAL:
+        lost = set(links(page)) - set(links(tmp_path / "docs" / page.name))
+        assert page.name == "contributing.md" or all(link.endswith(".swift") for link in lost), (page, lost)
+
+
 def test_missing_files_and_headings_are_found(tmp_path):
     page = tmp_path / "page.md"
     page.write_text("# The `AOF`\n[a](#the-aof) [b](page.md#gone) ![c](gone.svg)\n```\n# gone\n```\n")
     assert broken_links(page) == ["page.md#gone", "gone.svg"]
 
 
-def test_the_index_lists_every_page():
-    assert {page.name for page in MANUAL} - set(links(ROOT / "docs/README.md")) == {"README.md"}
+@pytest.mark.parametrize("folder", ["docs", "docs/internals"])
+def test_the_index_lists_every_page(folder):
+    assert {page.name for page in (ROOT / folder).glob("*.md")} - set(links(ROOT / folder / "README.md")) == {"README.md"}
 
 
 @pytest.mark.parametrize("page", ["acl", "commands", "configuration", "limits", "memory", "persistence", "streams"])
