@@ -190,11 +190,12 @@ private final class Failures {
     }
 }
 
-extension BusNode {
-    fileprivate var ip: String { machine.options.address.ip }
-}
-
 @Suite struct FailoverLivenessTests {
     @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 400) as ClosedRange<UInt64>)
     func everyShardWithACopyServesAgain(seed: UInt64) throws { try Failures(seed: seed).run() }
+
+    @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 1000) as ClosedRange<UInt64>)
+    func aWorkingPrimaryKeepsItsWritesAndEveryOutageEnds(seed: UInt64) throws {
+        try ShardUnderWrites(seed: seed).run()
+    }
 }

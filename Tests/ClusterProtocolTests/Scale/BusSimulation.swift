@@ -37,6 +37,7 @@ final class BusNode {
     init(index: Int, machine: ClusterMachine) { (self.index, self.machine) = (index, machine) }
 
     var me: Member { machine.myself }
+    var ip: String { machine.options.address.ip }
 
     subscript(link: LinkID) -> (node: Int32, link: Int32)? {
         get { link.rawValue < ends.count ? ends[link.rawValue] : nil }
@@ -79,6 +80,11 @@ final class BusSimulation {
     /// Whether the network between two addresses loses everything.
     var isCut: (String, String) -> Bool = { _, _ in false }
 
+    /// Whether the first address can open a link to the second. Links that the second opens carry both directions.
+    var canDial: (String, String) -> Bool = { _, _ in true }
+    /// A primary that still works when it is replaced serves until it hears of that.
+    var allowsTwoOwners = false
+
     private var byIP: [String: BusNode] = [:]
     /// The events of the next milliseconds, as a ring.
     private var calendar = [[(node: Int, event: Event)]](repeating: [], count: 128)
@@ -107,6 +113,17 @@ final class BusSimulation {
         (node.state, node.stoppedAt, node.served) = (state, now, .empty)
         guard state == .killed else { return }
         for link in node.ends.indices { close(LinkID(rawValue: link), of: node) }
+    }
+
+    /// Resets the links that could not be opened now.
+    func resetUndialableLinks() {
+        for node in running {
+            for member in node.machine.peers where !canDial(node.ip, member.address.ip) {
+                guard let link = member.outbound else { continue }
+                close(link, of: node)
+                schedule(.closed(link), on: node.index, after: 1)
+            }
+        }
     }
 
     func run(millis: Int64) throws {
@@ -213,7 +230,9 @@ final class BusSimulation {
         node.viewVersion = machine.viewVersion
         guard served != node.served else { return }
         node.served = served
-        if let other = nodes.first(where: { $0 !== node && !$0.served.isDisjoint(with: served) }) {
+        if !allowsTwoOwners,
+            let other = nodes.first(where: { $0 !== node && !$0.served.isDisjoint(with: served) })
+        {
             throw SimulationFailure(description: "nodes \(node.index) and \(other.index) serve the same slot")
         }
     }
@@ -232,7 +251,9 @@ final class BusSimulation {
     }
 
     private func connect(_ link: LinkID, of node: BusNode, to host: String) {
-        guard let peer = byIP[host], peer.state != .silent, !isCut(node.me.address.ip, host) else { return }
+        guard let peer = byIP[host], peer.state != .silent, !isCut(node.me.address.ip, host),
+            canDial(node.me.address.ip, host)
+        else { return }
         guard peer.state == .running else { return schedule(.closed(link), on: node.index, after: 2) }
         call(peer, from: node) { [unowned self] peer in
             let accepted = peer.machine.accepted(peerIP: node.me.address.ip, localIP: host)

@@ -38,6 +38,7 @@ extension SlotOutage {
         case .noOwner(let slots): "no node owns \(slots) of the slots"
         case .restarted: "it has restarted, and compares its data with that of its replicas"
         case .awaitsReplica: "it has restarted without its AOF, and a replica that may have the data is down"
+        case .returning: "the primary \(primary) has just come back"
         case .noReplica: "\(failure) no replica of it answers"
         case .savedWrites(let seconds):
             "the primary \(primary) has stopped with saved writes that its replicas lack, and the shard waits for it"
@@ -54,21 +55,22 @@ extension SlotOutage {
 
     fileprivate var remedy: String {
         let forcedFailoverRisk = HealthCondition.forcedFailoverRisk
+        let option = needsTakeover ? "TAKEOVER" : "FORCE"
         return switch cause {
         case .noMajority:
             "start the missing primaries, which `coronet cluster check NODE` names, or repair the network; only if they are gone for good, "
                 + "send CLUSTER FAILOVER TAKEOVER to a replica of each, because \(forcedFailoverRisk)"
         case .loadingSavedWrites:
-            "wait for it, or send CLUSTER FAILOVER FORCE to \(replica) to serve without them: \(forcedFailoverRisk)"
+            "wait for it, or send CLUSTER FAILOVER \(option) to \(replica) to serve without them: \(forcedFailoverRisk)"
         case .noOwner: "assign them with CLUSTER ADDSLOTSRANGE"
-        case .restarted: "it goes on by itself"
+        case .restarted, .returning: "it goes on by itself"
         case .awaitsReplica(let id):
             "start that replica, or send this node CLUSTER FORGET \(id) to serve without it"
         case .noReplica:
             "start \(primary); if only a replica returns, send it CLUSTER FAILOVER FORCE, and \(forcedFailoverRisk); "
                 + "if the shard is gone for good, run `coronet cluster replace \(primary) NEW --via NODE`"
         case .savedWrites, .failoverIsOff, .neverSynced, .copyIsTooOld, .notElectedYet:
-            "start \(primary); only if it is gone for good, send CLUSTER FAILOVER FORCE to \(replica), because \(forcedFailoverRisk)"
+            "start \(primary); only if it is gone for good, send CLUSTER FAILOVER \(option) to \(replica), because \(forcedFailoverRisk)"
         }
     }
 }

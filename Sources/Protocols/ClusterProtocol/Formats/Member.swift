@@ -110,9 +110,11 @@ final class Member {
     var canTakeOver = false
     /// A replica whose primary has failed, and whose copy is missing or too old for an election.
     var cannotStand = false
+    /// A replica whose request for votes looks the same after FORCE as in an automatic failover.
+    var hidesForce = false
     /// Set from when a primary stops in order until it serves again.
     var savedWrites: SavedWrites?
-    /// What a replica of this node has last said that it holds.
+    /// What a replica has last said that it holds.
     var copy: DataCopy?
     /// This node has resumed after a restart without this replica's answer, and has not heard from it since.
     var wasMissed = false
@@ -129,9 +131,11 @@ final class Member {
     /// When the oldest unanswered PING or connection attempt was made.
     var pingSentAt: Int64?
     var pongReceivedAt: Int64?
+    /// When it first answered on the present outbound link.
+    var answersSince: Int64?
     var heardAt: Int64?
     var failedAt: Int64?
-    /// When a voter last said that it reaches this member, which this node cannot.
+    /// When a voter last reached this member, as far as this node has been told while it could not.
     var vouchedForAt: Int64?
     var promotedAt: Int64?
     /// When this node last voted for one of its replicas.

@@ -71,7 +71,7 @@ extension ClusterMachine {
             current.askedAt = now
             var request = message(.voteRequest)
             request.isForced = isManual
-            send(request, to: peers.filter { !current.voters.contains($0.id) })
+            send(request, to: peers.filter { $0.isConnected && !current.voters.contains($0.id) })
         }
         election = current
     }
@@ -126,7 +126,12 @@ extension ClusterMachine {
 
     private func mayReplace(_ head: Member) -> Bool {
         !options.neverFailsOver && !mustWait(myself, for: head, at: advertisedOffset)
-            && isRecentEnough(toReplace: head)
+            && isRecentEnough(toReplace: head) && !isCatchingUp(with: head)
+    }
+
+    /// The primary is still sending writes that an election would discard.
+    private func isCatchingUp(with head: Member) -> Bool {
+        !hasCopy && replication.millisSinceStream ?? .max < options.nodeTimeout / 2 && !head.wantsToBeReplaced
     }
 
     /// Whether this replica's primary has failed, and its copy keeps it from an election.
@@ -175,6 +180,7 @@ extension ClusterMachine {
         else { return }
         // Valkey's best replica asks in an automatic failover as it does after FORCE.
         let mayBeAutomatic = !request.isForced || request.flags.has(.hasFailedPrimary)
+        if mayBeAutomatic, isBack(head) { return }
         if mayBeAutomatic, withholdsVote(from: candidate, of: head, at: request.offset, on: link) { return }
         if !request.isForced {
             let hasFailed = head === myself ? recovery?.yieldedAt != nil : head.hasFailed

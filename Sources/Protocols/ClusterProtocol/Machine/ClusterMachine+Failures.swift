@@ -69,19 +69,18 @@ extension ClusterMachine {
     /// A FAIL message has named the member.
     func learnFailure(of id: NodeID, from sender: Member) {
         undeclaredFailures.remove(id)
+        // Versions without restart flags yield by this message alone.
+        if id == sender.id, myself.isVoter { sender.restartFlags.insert(.yielding) }
         guard let member = byID[id], member !== myself, !member.hasFailed else { return }
         markFailed(member, because: "reported by node \(sender.id)")
     }
 
-    /// The failed members that the sender of a heartbeat only suspects.
+    /// The failed members that the sender of a heartbeat only suspects, and its own primary if that has failed.
     func failuresMissed(in message: BusMessage) -> [Member] {
         guard message.isCoronet, case .heartbeat(let heartbeat) = message.body else { return [] }
-        return heartbeat.gossip.prefix(members.count).compactMap { entry in
-            guard entry.flags.has(.suspected), let member = byID[entry.id], member.hasFailed else {
-                return nil
-            }
-            return member
-        }
+        let suspects = heartbeat.gossip.prefix(members.count).filter { $0.flags.has(.suspected) }.map(\.id)
+        let own = message.primaryID.map { suspects.contains($0) ? [] : [$0] } ?? []
+        return (suspects + own).compactMap { byID[$0] }.filter(\.hasFailed)
     }
 
     func markFailed(_ member: Member, because reason: String) {
@@ -92,16 +91,37 @@ extension ClusterMachine {
         changed()
     }
 
-    /// The member has answered. A failed primary stays failed while one of its replicas may be in an election.
-    func clearFailure(of member: Member) {
+    /// The member has answered. A failed primary stays failed for the time of an election, unless it says that it serves again. A replica
+    /// that has reached it all along learns nothing from that, since the primary may not know yet that it is cut off.
+    func clearFailure(of member: Member, isServing: Bool) {
         if member.flags.remove(.suspected) != nil { lastCensus = nil }
-        guard member.hasFailed,
-            !member.isVoter || replicas(of: member).isEmpty || age(member.failedAt) > electionTimeout
+        guard member.hasFailed else { return }
+        let isNews = member.id != myself.primaryID || age(member.answersSince) <= age(member.failedAt)
+        guard
+            !member.isVoter || isServing && isNews || replicas(of: member).isEmpty
+                || age(member.failedAt) > electionTimeout
         else { return }
         member.flags.remove(.failed)
         member.failureReports = [:]
         undeclaredFailures.remove(member.id)
         notice("node \(member.id) is reachable again")
         changed()
+    }
+
+    /// Whether a primary that is marked as failed answers this node, and is about to serve. Redis does not say whether it has lost its data.
+    func isBack(_ head: Member) -> Bool {
+        head.isCoronet && head.answersSince != nil && age(head.pingSentAt ?? now) <= options.nodeTimeout / 4
+            && !head.wantsToBeReplaced
+    }
+
+    /// A replica that reaches its primary clears the flag, although the majority may still be cut off from that primary.
+    func remindReplicasOfFailures() {
+        guard ticks % 10 == 0, myself.isVoter, census.reachableVoters < census.voters else { return }
+        for head in members where head.isVoter && head.hasFailed && head.answersSince == nil {
+            guard age(head.failedAt) > electionTimeout,
+                reporters(of: head).count(where: \.isVoter) + 1 >= quorum
+            else { continue }
+            send(message(.fail, .fail(head.id)), to: replicas(of: head).filter { $0.answersSince != nil })
+        }
     }
 }

@@ -24,7 +24,9 @@ extension ClusterMachine {
     package func disconnected(_ link: LinkID) {
         guard let member = links.removeValue(forKey: link)?.member else { return }
         if member.inbound == link { member.inbound = nil }
-        if member.outbound == link { (member.outbound, member.isConnected) = (nil, false) }
+        if member.outbound == link {
+            (member.outbound, member.isConnected, member.answersSince) = (nil, false, nil)
+        }
     }
 
     func close(_ link: LinkID?) {
@@ -158,7 +160,7 @@ extension ClusterMachine {
     ///
     /// A Redis member needs that tenth to hear of a failure from a majority. A Coronet member gets at most ten, because it is told
     /// about the failures that it has missed.
-    /// - Parameter missed: failed members that the recipient only suspects.
+    /// - Parameter missed: failed members that the recipient has to hear about.
     func heartbeat(_ kind: BusMessage.Kind, forCoronet: Bool, missed: [Member] = []) -> BusMessage {
         let all = members
         var chosen = census.suspects + missed

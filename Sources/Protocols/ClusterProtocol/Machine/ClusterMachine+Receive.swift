@@ -13,6 +13,8 @@ extension ClusterMachine {
                 close(sender.inbound)
                 sender.inbound = id
                 links[id]?.member = sender
+                // An attempt from before its return may not be repeated for seconds.
+                if sender.hasFailed, !sender.isConnected { close(sender.outbound) }
             }
             if link.isInbound, message.kind == .ping || message.kind == .meet {
                 move(sender, to: address(in: message, on: link))
@@ -68,7 +70,8 @@ extension ClusterMachine {
             return false
         }
         (member.pingSentAt, member.pongReceivedAt) = (nil, now)
-        clearFailure(of: member)
+        member.answersSince = member.answersSince ?? now
+        clearFailure(of: member, isServing: !message.isClusterDown && !message.stopsWithData)
         return true
     }
 
@@ -87,7 +90,7 @@ extension ClusterMachine {
         (sender.isCoronet, sender.hasLostData) = (message.isCoronet, message.hasLostData)
         if (sender.offset == 0) != (message.offset == 0) { viewVersion += 1 }
         (sender.offset, sender.canTakeOver) = (message.offset, message.canTakeOver)
-        sender.cannotStand = message.cannotStand
+        (sender.cannotStand, sender.hidesForce) = (message.cannotStand, message.flags.has(.hasFailedPrimary))
         learnRestartState(of: sender, message)
         learnStop(of: sender, message)
         if sender.id == myself.primaryID { setDiscardsStrayKeys(message.discardsStrayKeys) }
@@ -157,6 +160,11 @@ extension ClusterMachine {
             return nil
         }
         guard member !== myself else { return nil }
+        if member.hasFailed, sender.isVoter, entry.pongReceivedSeconds != 0, let lackedMajorityAt {
+            // It may have come and gone while this node was cut off. Only for that time is the sender's clock trusted.
+            let answeredAt = Int64(entry.pongReceivedSeconds) * 1000 - wallOffset
+            member.vouchedForAt = max(member.vouchedForAt ?? .min, min(answeredAt, lackedMajorityAt))
+        }
         if entry.flags.isUnreachable {
             if sender.isPrimary { member.failureReports[ObjectIdentifier(sender)] = now }
             return member

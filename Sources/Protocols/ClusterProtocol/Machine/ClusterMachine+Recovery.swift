@@ -71,8 +71,8 @@ extension ClusterMachine {
     func learnRestartState(of sender: Member, _ message: BusMessage) {
         sender.restartFlags = message.restartFlags
         if sender.id == myself.primaryID, !isAskedForCopy { reportedCopy = nil }
-        guard message.primaryID == myself.id else { return }
         if case .heartbeat(let heartbeat) = message.body { sender.copy = heartbeat.copy }
+        guard message.primaryID == myself.id else { return }
         let hasEarlierData =
             message.restartFlags.contains(.hasLoadedCopy) || sender.wasMissed && message.offset > 0
         sender.wasMissed = false
@@ -170,6 +170,12 @@ extension ClusterMachine {
         let isDue = age(current.declaredAt) >= 300
         if isDue { current.declaredAt = now }
         recovery = current
-        if isDue { send(message(.fail, .fail(myself.id)), to: peers) }
+        guard isDue else { return }
+        let declaration = message(.fail, .fail(myself.id))
+        send(declaration, to: peers)
+        // It waits for a replica that it hears, so that one must be told even if it cannot be dialled.
+        for replica in replicas(of: myself) where !replica.isConnected {
+            if let link = replica.inbound { send(declaration, on: link) }
+        }
     }
 }

@@ -4,7 +4,7 @@ struct SavedWrites: Equatable {
     var offset: Int64
     /// When the primary last said so. Nil if only a voter has told this node, which then leaves the waiting to the voters.
     var announcedAt: Int64?
-    /// When the primary was last seen to load those files, or to compare them with its replicas' data.
+    /// When the primary was last seen to load those files.
     var seenAt: Int64?
     /// The processes of it that were seen to load. One that fails again and again is not waited for.
     var loads: Set<Int64> = []
@@ -26,17 +26,19 @@ extension ClusterMachine {
         announce()
     }
 
-    /// A primary that is back stays marked as failed for a while, and a replica could still be elected in that time.
+    /// A failed primary may still be heard on links that it opens itself. What it repeats there does not prolong the wait.
     func learnStop(of sender: Member, _ message: BusMessage) {
         if message.stopsWithData {
-            let offset = max(message.offset, sender.savedWrites?.offset ?? 0)
-            sender.savedWrites = SavedWrites(offset: offset, announcedAt: now)
+            let known = sender.savedWrites
+            if let known, sender.hasFailed, known.announcedAt != nil, message.offset <= known.offset {
+                return
+            }
+            sender.savedWrites = SavedWrites(
+                offset: max(message.offset, known?.offset ?? 0), announcedAt: now)
         } else if sender.wantsToBeReplaced || message.primaryID != nil
             || !sender.hasFailed && !message.restartFlags.contains(.recovering)
         {
             sender.savedWrites = nil
-        } else {
-            sender.savedWrites?.seenAt = now
         }
     }
 
@@ -88,7 +90,7 @@ extension ClusterMachine {
         guard let saved = head.savedWrites, let since = saved.announcedAt, offset < saved.offset,
             options.replicaValidityFactor != 0, case let limit = waitMillis(of: replica), limit != 0
         else { return false }
-        return limit < 0 || age(since) < limit || isLoading(head)
+        return limit < 0 || age(since) < limit || isLoading(head) || isBack(head)
     }
 
     func isLoading(_ head: Member) -> Bool { age(head.savedWrites?.seenAt) < max(options.nodeTimeout, 2000) }

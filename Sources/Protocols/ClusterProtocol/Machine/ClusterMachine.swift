@@ -42,6 +42,7 @@ package final class ClusterMachine {
     var ticks = 0
     /// A primary that may have been replaced serves nothing before this time, so that it can hear of it first.
     var rejoinAt = Int64.min
+    var lackedMajorityAt: Int64?
     /// Every member gets a PONG at the next tick.
     var hasNews = false
     /// Every primary does.
@@ -129,6 +130,7 @@ package final class ClusterMachine {
         continueRecovery()
         migrateIfSpare()
         declareFailures()
+        remindReplicasOfFailures()
         announceIfDue()
     }
 
@@ -222,6 +224,7 @@ package final class ClusterMachine {
     func updateState() {
         let hasMajority = reachesMajority
         if !hasMajority, myself.isVoter { rejoinAt = now + min(max(options.nodeTimeout, 500), 5000) }
+        if !hasMajority { lackedMajorityAt = now }
         let covered = census.coveredSlots
         let isNowUp =
             hasMajority && !mayBeReplaced && (covered == Slot.count || !options.requiresFullCoverage)
