@@ -195,7 +195,7 @@ struct ClusterCheckCommand: ParsableCommand {
         let check = ClusterCommand.perform {
             try ClusterCheck(asking: node, isStrict: strict, client: login.client)
         }
-        for line in check.lines { Terminal.say(line) }
+        for line in check.lines(login: login.redisCLIOptions) { Terminal.say(line) }
         if !check.hasPassed { throw ExitCode.failure }
     }
 }

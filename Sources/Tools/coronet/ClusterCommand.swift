@@ -36,6 +36,21 @@ struct ClusterLogin: ParsableArguments {
     var effectivePassword: String? { password ?? ServiceManager.environment("REDISCLI_AUTH") }
     var client: AdminClient { AdminClient(user: user, password: effectivePassword, tls: tls.source) }
 
+    /// The options that redis-cli and the tools have in common. They leave out the password, which both read from $REDISCLI_AUTH.
+    var sharedOptions: [String] {
+        let values = [
+            ("user", user), ("cacert", tls.cacert), ("cacertdir", tls.cacertdir), ("cert", tls.cert),
+            ("key", tls.key), ("sni", tls.sni),
+        ]
+        return (tls.tls ? ["--tls"] : []) + (tls.insecure ? ["--insecure"] : [])
+            + values.flatMap { name, value in value.map { ["--\(name)", $0] } ?? [] }
+    }
+
+    var redisCLIOptions: [String] {
+        sharedOptions
+            + (effectivePassword == ServiceManager.environment("REDISCLI_AUTH") ? [] : ["--askpass"])
+    }
+
     func validate() throws {
         if user != nil && effectivePassword == nil { throw ValidationError("--user needs a password.") }
     }

@@ -4,6 +4,7 @@ import Wire
 package struct ClusterCheck {
     private var problems: [String]
     private let warnings: [String]
+    private let outages: [ClusterStatus.Outage]
     /// A warning fails the check too.
     private let isStrict: Bool
     private var notes: [String] = []
@@ -15,6 +16,7 @@ package struct ClusterCheck {
         let totalWeight = primaries.reduce(0) { $0 + $1.capacity.weight }
         var status = survey.status
         status.compareMembers(client: client)
+        outages = status.outages
         (problems, warnings) = (
             status.allProblems, status.warnings + (try Self.adviceOnMap(of: survey, client: client))
         )
@@ -69,7 +71,14 @@ package struct ClusterCheck {
 
     package var hasPassed: Bool { problems.isEmpty && (!isStrict || warnings.isEmpty) }
 
-    package var lines: [String] {
+    /// - Parameter login: the options with which redis-cli reaches the nodes.
+    package func lines(login: [String]) -> [String] {
+        func commands(for problem: String) -> [String] {
+            outages.filter { $0.text == problem }.flatMap(\.commands).map { node, words in
+                "  Run: "
+                    + (["redis-cli", "-h", node.host, "-p", "\(node.port)"] + login + words).shellCommand
+            }
+        }
         let verdict =
             hasPassed
             ? "OK: all nodes agree, and every slot has one owner."
@@ -77,6 +86,6 @@ package struct ClusterCheck {
                 ? "Found \(counted(warnings.count, "warning")), and --strict allows none."
                 : "Found \(counted(problems.count, "problem"))."
         return notes.map { "Note: \($0)" } + warnings.map { "Warning: \($0)" }
-            + problems.map { "Problem: \($0)" } + [verdict]
+            + problems.flatMap { ["Problem: \($0)"] + commands(for: $0) } + [verdict]
     }
 }
