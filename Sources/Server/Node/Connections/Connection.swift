@@ -40,6 +40,8 @@ struct Connection: ~Copyable {
     var carry = QueryBuffer()
     /// Replies that may be sent.
     var reply = ReplyWriter(version: .v2)
+    /// Wraps around. The `RequestSampler` compares it with the client's writes, and then sets it to their number.
+    var receiveCount: UInt16 = 0
     /// Replies that are being sent.
     var inFlight = ByteBuffer()
     /// Large values that belong into `reply` and `inFlight`, and are sent from their shards.

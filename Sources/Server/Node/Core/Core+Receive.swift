@@ -46,6 +46,7 @@ extension Core where Ring: ~Copyable {
             return
         }
         if state.connections[index].flags.contains(.mayMigrate), migrate(at: event) { return }
+        state.connections[index].receiveCount &+= 1
         state.sampler.receivesLeft &-= 1
         if state.sampler.receivesLeft == 0 || !state.sampler.samples.isEmpty { sample(event) }
         if state.connections[index].flags.contains(.memcached) {
@@ -67,7 +68,7 @@ extension Core where Ring: ~Copyable {
         guard state.sampler.receivesLeft == 0 else { return }
         let time = ring.now()
         state.sampler.begin(
-            of: state.connections[index], ring.bytes(of: event.buffer, count: Int(event.count)),
+            of: &state.connections[index], ring.bytes(of: event.buffer, count: Int(event.count)),
             inTurnOf: state.instant, at: time)
     }
 

@@ -18,8 +18,8 @@ struct RequestSampler {
 
         let client: SocketID
         let arrival: Instant
-        /// The first of them may have come so much earlier.
-        var spreadNanos: UInt64 = 0
+        /// So many of them came in earlier writes, evenly over so long a time before `arrival`.
+        let earlier: (count: Int, nanos: UInt64)
         /// With those of the receives that were not sampled.
         let requestCount: Int
         /// Bytes that have come behind them, and had to wait too.
@@ -100,7 +100,7 @@ struct RequestSampler {
     /// - Parameter realTime: `instant` is when the turn began, and this is now.
     @inline(never)
     mutating func begin(
-        of connection: borrowing Connection, _ bytes: RawSpan, inTurnOf instant: Instant, at realTime: Instant
+        of connection: inout Connection, _ bytes: RawSpan, inTurnOf instant: Instant, at realTime: Instant
     ) {
         let followsStall = instant.nanoseconds(since: stall.to) < Self.lateNanosMin
         var weight = 1
@@ -117,23 +117,28 @@ struct RequestSampler {
         let (sinceLast, passed) = (
             instant.nanoseconds(since: turn.began), realTime.nanoseconds(since: instant)
         )
-        let silence =
-            connection.flags.contains(.unixSocket) ? nil : ArrivalTime.silenceNanos(of: connection.descriptor)
-        let count = Self.requestCount(in: bytes)
-        // TCP knows only when the last request came. After a stall, the others have come at any time before it.
-        let isSpread = count > 1 && followsStall
-        let silent = silence.map { $0 - min($0, passed) }
-        let waited =
-            isSpread
-            ? silent ?? 0
-            : ArrivalTime.waitedNanos(
-                turnNanos: turnNanos, gapNanos: sinceLast - min(sinceLast, turnNanos), silenceNanos: silent,
-                isLast: count == 1, random: random())
-        let arrival = Instant(nanoseconds: instant.nanoseconds - min(instant.nanoseconds, waited))
+        let record =
+            connection.flags.contains(.unixSocket) ? nil : ArrivalTime.Record(of: connection.descriptor)
+        let (count, gapNanos) = (Self.requestCount(in: bytes), sinceLast - min(sinceLast, turnNanos))
+        let waited = ArrivalTime.waitedNanos(
+            turnNanos: turnNanos, gapNanos: gapNanos,
+            silenceNanos: record.map { $0.silenceNanos - min($0.silenceNanos, passed) }, isAlone: count == 1,
+            random: random())
+        // TCP knows only when the last request came. A pipeline came with it. Each write beyond the receives so far is a request that came
+        // earlier, while the core did not read. After a stall, such writes may fill several receives.
+        let writes = record?.writeCount ?? connection.receiveCount
+        let unseen = max(0, Int(Int16(bitPattern: writes &- connection.receiveCount)))
+        let earlierCount = min(unseen, count - 1)
+        connection.receiveCount = writes &- UInt16(followsStall ? unseen - earlierCount : 0)
+        let unreadNanos =
+            followsStall
+            ? instant.nanoseconds(since: stall.from)
+            : ArrivalTime.busyNanos(turnNanos: turnNanos, gapNanos: gapNanos)
         samples.append(
             Sample(
-                client: connection.socket, arrival: arrival,
-                spreadNanos: isSpread ? arrival.nanoseconds(since: stall.from) : 0,
+                client: connection.socket,
+                arrival: Instant(nanoseconds: instant.nanoseconds - min(instant.nanoseconds, waited)),
+                earlier: (earlierCount * weight, unreadNanos - min(unreadNanos, waited)),
                 requestCount: count * weight))
     }
 
@@ -192,12 +197,13 @@ struct RequestSampler {
             guard case .answered = sample.stage,
                 connections[sample.client.index].flags.contains(.sending)
             else { continue }
-            let parts = sample.spreadNanos > 0 ? min(16, sample.requestCount) : 1
+            let (nanos, earlier) = (realTime.nanoseconds(since: sample.arrival), sample.earlier)
+            latencies.note(nanos: nanos, requests: sample.requestCount - earlier.count)
+            let parts = min(16, earlier.count)
             for part in 0..<parts {
-                let earlier = sample.spreadNanos / UInt64(parts) * UInt64(part)
                 latencies.note(
-                    nanos: realTime.nanoseconds(since: sample.arrival) + earlier,
-                    requests: (sample.requestCount + part) / parts)
+                    nanos: nanos + earlier.nanos / UInt64(parts + 1) * UInt64(part + 1),
+                    requests: (earlier.count + part) / parts)
             }
             remove(at: position)
         }
