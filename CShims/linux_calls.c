@@ -59,7 +59,7 @@ long coronet_pwrite(int file, const void *bytes, size_t count, int64_t offset, i
     return pwritev2(file, &vector, 1, offset, flags);
 }
 
-int coronet_fallocate(int file, int64_t offset, int64_t length) { return fallocate(file, 0, offset, length); }
+int coronet_fallocate(int file, int mode, int64_t offset, int64_t length) { return fallocate(file, mode, offset, length); }
 
 int coronet_sync_file_range(int file, int64_t offset, int64_t length, unsigned flags) {
     return sync_file_range(file, offset, length, flags);

@@ -30,7 +30,7 @@ int coronet_accept(int listener, int flags);
 /// pwritev2(2) of one buffer.
 long coronet_pwrite(int file, const void *bytes, size_t count, int64_t offset, int flags);
 
-int coronet_fallocate(int file, int64_t offset, int64_t length);
+int coronet_fallocate(int file, int mode, int64_t offset, int64_t length);
 
 int coronet_sync_file_range(int file, int64_t offset, int64_t length, unsigned flags);
 

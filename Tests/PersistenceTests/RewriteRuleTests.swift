@@ -31,6 +31,18 @@ import Testing
         #expect(!isDue(bytes: 900, baseBytes: 900, dataBytes: 0, after: 5))
     }
 
+    @Test(arguments: [(dataBytes: 1000, flushes: 1), (dataBytes: 100, flushes: 0)] as [(Int, UInt64)])
+    func eachMassDeletionLeavesAnHour(dataBytes: Int, flushes: UInt64) {
+        var deletion = MassDeletion()
+        let first = (0..<Int64(9000)).first { second in
+            let (bytes, count) = second < 3599 ? (1000, 0) : (dataBytes, flushes)
+            let age = deletion.age(at: second, dataBytes: bytes, flushCount: count)
+            return rule.reason(
+                bytes: 5000, baseBytes: 5000, dataBytes: bytes, after: 5, secondsSinceDeletion: age) != nil
+        }
+        #expect(first == 7199)
+    }
+
     @Test func theReasonNamesItsFigures() {
         #expect(
             rule.reason(bytes: 12_000, baseBytes: 5000, dataBytes: 100, after: 5)

@@ -259,7 +259,12 @@ def test_a_log_of_what_was_flushed_is_rewritten(folder):
     rewrites = connection.info("persistence")["aof_rewrites"]
     connection.config_set("auto-aof-rewrite-percentage", 100)
     connection.flushall()
-    wait_for(lambda: connection.info("persistence")["aof_current_size"] < 1 << 20, "old files stay")
+
+    def is_small_an_hour_later():
+        connection.execute_command("DEBUG", "ADVANCE-CLOCK", 3_600_000)
+        return connection.info("persistence")["aof_current_size"] < 1 << 20
+
+    wait_for(is_small_an_hour_later, "old files stay")
     wait_for_rewrite(connection)
     assert connection.info("persistence")["aof_rewrites"] == rewrites + 1
     server.wait_for_log(re.compile(r"Starting automatic rewriting of AOF of \d+ bytes, more than 4 times the data's \d+"))

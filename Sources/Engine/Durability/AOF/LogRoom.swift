@@ -1,20 +1,14 @@
 import Wire
 
-/// The room behind the last record of a log's file.
+/// The preallocation behind the last record of an AOF file.
 ///
-/// A file grows by blocks, not by records: before they reach the end of one the next is filled with lines of `#`. What comes
-/// next is written over that.
+/// Disk space is set aside by blocks, ahead of the records. So a full disk says so while what has been executed still has a place. That
+/// space does not count in the file's length, and no byte is written twice: whatever a backup reads is a prefix of the file.
+///
+/// A file that a version up to 0.5.0 has not closed ends with its preallocation, as short lines of `#`. To every reader they are comments.
 ///
 ///     *3 … SET …  #CHECK: …  │ ####⏎ ########⏎ ########⏎ … ⏎│
 ///                            end of the records              end of the block
-///
-/// - A sync finds the file as long as it was, and has no journal to wait for: a commit takes half the time.
-/// - The page cache holds a block in one piece instead of page by page: writing, syncing and dropping it takes half the
-///   CPU time.
-/// - A disk that is full says so while what has been executed still has a place, and need not wait for room with its answer.
-/// - To every reader it is comments: redis-server skips them too, and may go on behind them. So they are short lines (it reads a
-///   long one in pieces), and records never end just before the end of one, which would leave an empty line. A file that
-///   is closed is cut to its records; one whose node was killed keeps the room, and loses nothing by that.
 public enum LogRoom {
     /// Bytes by which a file grows. Smaller blocks take more CPU time in all, and larger ones make a turn long.
     public static let blockBytes: Int64 = 128 << 10

@@ -41,7 +41,7 @@ public struct LogStream: Sendable {
         case writeNow
         /// Write all that is appended, through the ring; `durable`: with O_DSYNC.
         case write(durable: Bool)
-        /// Make the file longer than its records, in this call: `gotRoom` or `roomFailed`.
+        /// Set space aside behind the file's records: `gotRoom` or `roomFailed`.
         case makeRoom
         /// Sync what is written.
         case sync

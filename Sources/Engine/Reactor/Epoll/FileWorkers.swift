@@ -110,7 +110,7 @@ extension Submission {
         case IORING_OP_FSYNC.rawValue:
             completionResult(callFlags == IORING_FSYNC_DATASYNC ? fdatasync(descriptor) : fsync(descriptor))
         case IORING_OP_FALLOCATE.rawValue:
-            completionResult(coronet_fallocate(descriptor, offset, Int64(address)))
+            completionResult(coronet_fallocate(descriptor, Int32(length), offset, Int64(address)))
         case IORING_OP_SYNC_FILE_RANGE.rawValue:
             completionResult(coronet_sync_file_range(descriptor, offset, Int64(length), UInt32(callFlags)))
         case IORING_OP_FADVISE.rawValue: -posix_fadvise(descriptor, off_t(offset), off_t(length), callFlags)

@@ -70,6 +70,13 @@ public protocol FileDriver: ~Copyable {
     /// the file may have grown in part. A direct write that does not make its file longer needs no worker thread.
     mutating func allocate(_ file: FileID, upTo end: Int64)
 
+    /// Sets disk space aside for a part of the file, whose length stays as it is; `.fileAllocated`. It succeeds without an effect on a
+    /// file system that cannot do that.
+    mutating func reserve(_ file: FileID, _ part: Range<Int64>)
+
+    /// Sets that space aside in this call. Returns 0 or an errno value.
+    mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32
+
     /// Has the kernel begin to put these bytes on the disk, so that a sync finds less to do. A hint, without event.
     mutating func beginWriteback(_ file: FileID, from offset: Int64, count: Int64)
 
@@ -168,4 +175,12 @@ extension Event {
             kind, SocketID(slot: file.slot, generation: file.generation), buffer: BufferID(rawValue: tag),
             count: outcome)
     }
+}
+
+extension FileDriver where Self: ~Copyable {
+    /// A driver that cannot set space aside only reports the end.
+    public mutating func reserve(_ file: FileID, _ part: Range<Int64>) { allocate(file, upTo: 0) }
+
+    /// A driver that cannot set space aside does nothing.
+    public mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 { 0 }
 }

@@ -21,7 +21,7 @@ struct OpenFile {
 @safe
 struct FileOperation {
     enum Kind: UInt8 {
-        case open, read, write, sync, allocate, writeback, uncache, cut, close, rename, remove
+        case open, read, write, sync, allocate, reserve, writeback, uncache, cut, close, rename, remove
     }
 
     var kind = Kind.open

@@ -18,6 +18,36 @@ extension IORing {
         begin(.allocate, file, end)
     }
 
+    /// Sets space aside.
+    public mutating func reserve(_ file: FileID, _ part: Range<Int64>) {
+        var operation = unsafe FileOperation(kind: .reserve)
+        (operation.file, operation.offset, operation.remaining) = (
+            UInt32(files.open(file)), part.lowerBound, part.count
+        )
+        begin(operation)
+    }
+
+    /// Sets space aside in this call.
+    public mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 {
+        let descriptor = files.files[files.open(file)].descriptor
+        while coronet_fallocate(descriptor, Self.keepSize, part.lowerBound, Int64(part.count)) != 0 {
+            if errno != EINTR { return Self.failure(errno, ofReservingUpTo: part.upperBound) }
+        }
+        return Self.failure(0, ofReservingUpTo: part.upperBound)
+    }
+
+    /// FALLOC_FL_KEEP_SIZE
+    private static var keepSize: Int32 { 1 }
+
+    /// Only a lack of space counts, since the write itself meets any other error. The kernel compares a reservation with the disk, but
+    /// not with the process's limit for files.
+    private static func failure(_ errno: Int32, ofReservingUpTo end: Int64) -> Int32 {
+        if errno == ENOSPC || errno == EDQUOT || errno == EFBIG { return errno }
+        var limit = rlimit()
+        // Safe: the call fills one structure.
+        return unsafe getrlimit(Int32(RLIMIT_FSIZE.rawValue), &limit) == 0 && end > limit.rlim_cur ? EFBIG : 0
+    }
+
     /// Begins writeback.
     public mutating func beginWriteback(_ file: FileID, from offset: Int64, count: Int64) {
         hint(.writeback, file, offset, count)
@@ -253,6 +283,10 @@ extension IORing {
             unsafe io_uring_prep_fsync(entry, descriptor, operation.isDurable ? IORING_FSYNC_DATASYNC : 0)
         case .allocate:
             unsafe io_uring_prep_fallocate(entry, descriptor, 0, 0, numericCast(operation.offset))
+        case .reserve:
+            unsafe io_uring_prep_fallocate(
+                entry, descriptor, Self.keepSize, numericCast(operation.offset),
+                numericCast(operation.remaining))
         case .writeback:
             unsafe io_uring_prep_sync_file_range(
                 entry, descriptor, UInt32(operation.remaining), offset, Int32(coronet_begin_writeback))
@@ -351,6 +385,10 @@ extension IORing {
             events.append(Event(.fileWritten, file, tag: operation.tag, outcome: outcome))
         case .sync:
             events.append(Event(.fileSynced, file, tag: operation.tag, outcome: min(result, 0)))
+        case .reserve:
+            let failure = Self.failure(
+                -result, ofReservingUpTo: operation.offset + Int64(operation.remaining))
+            events.append(Event(.fileAllocated, file, tag: 0, outcome: -failure))
         case .allocate: events.append(Event(.fileAllocated, file, tag: 0, outcome: min(result, 0)))
         case .writeback, .uncache: break
         case .cut: events.append(Event(.fileCut, file, tag: 0, outcome: min(result, 0)))

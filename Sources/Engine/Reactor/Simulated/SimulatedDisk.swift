@@ -39,6 +39,9 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
         var current: [UInt8] = []
         var durable: [UInt8] = []
         var pending: [Change] = []
+        var reservedEnd = 0
+
+        var occupiedBytes: Int { max(current.count, reservedEnd) }
     }
 
     /// What happened to the names since the last sync of their folder.
@@ -283,6 +286,16 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
         return 0
     }
 
+    /// Sets space aside without making the file longer. 0 or -ENOSPC.
+    func reserve(_ file: Handle, upTo end: Int) -> Int32 {
+        let growth = end - file.content.occupiedBytes
+        guard growth > 0 else { return 0 }
+        if let free = faults.bytesFree, free < growth { return -ENOSPC }
+        faults.bytesFree? -= growth
+        file.content.reservedEnd = end
+        return 0
+    }
+
     func cut(_ file: Handle, to length: Int) { cut(file.content, to: length) }
 
     /// 0 or a negative errno.
@@ -325,7 +338,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     private func write(_ bytes: [UInt8], at offset: Int, to content: Content) -> Int {
         // Writing over what is there needs no room.
-        let over = max(0, min(bytes.count, content.current.count - offset))
+        let over = max(0, min(bytes.count, content.occupiedBytes - offset))
         var count = bytes.count
         if let free = faults.bytesFree {
             count = min(count, over + max(0, free))
@@ -340,7 +353,8 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     private func cut(_ content: Content, to size: Int) {
-        if let free = faults.bytesFree { faults.bytesFree = free + max(0, content.current.count - size) }
+        if let free = faults.bytesFree { faults.bytesFree = free + max(0, content.occupiedBytes - size) }
+        content.reservedEnd = 0
         Self.apply(.cut(size), to: &content.current)
         content.pending.append(.cut(size))
     }

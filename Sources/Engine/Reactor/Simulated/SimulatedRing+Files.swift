@@ -19,6 +19,7 @@ struct SimulatedFileOperation {
         case write(UnsafeRawBufferPointer, [UInt8], Int, isDurable: Bool)
         case sync
         case allocate(Int)
+        case reserve(Int)
         case cut(Int)
         case close
         case rename(String, String)
@@ -148,6 +149,18 @@ extension SimulatedRing {
         begin(.allocate(Int(end)), file, tag: 0, after: world.disk.faults.writeMillis)
     }
 
+    /// Sets space aside.
+    public mutating func reserve(_ file: FileID, _ part: Range<Int64>) {
+        requireOpen(file)
+        begin(.reserve(Int(part.upperBound)), file, tag: 0, after: world.disk.faults.writeMillis)
+    }
+
+    /// Sets space aside in this call.
+    public mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 {
+        requireOpen(file)
+        return openFiles[file]?.handle.map { -world.disk.reserve($0, upTo: Int(part.upperBound)) } ?? EBADF
+    }
+
     /// Nothing to do: a simulated sync takes as long as the test says.
     public mutating func beginWriteback(_ file: FileID, from offset: Int64, count: Int64) {
         requireOpen(file)
@@ -249,6 +262,8 @@ extension SimulatedRing {
         case .sync: return (.fileSynced, handle.map { world.disk.sync($0) } ?? -EBADF)
         case .allocate(let end):
             return (.fileAllocated, handle.map { world.disk.allocate($0, upTo: end) } ?? -EBADF)
+        case .reserve(let end):
+            return (.fileAllocated, handle.map { world.disk.reserve($0, upTo: end) } ?? -EBADF)
         case .cut(let length):
             guard let handle else { return (.fileCut, -EBADF) }
             world.disk.cut(handle, to: length)

@@ -86,7 +86,7 @@ extension SharedAOF {
         info.zeros("module_fork_in_progress", "module_fork_last_cow_size")
         guard isOn else { return info }
         info.field(
-            "aof_current_size", measuresFiles ? bytesOnDisk : statistics.bytes.load(ordering: .relaxed))
+            "aof_current_size", measuresFiles ? folder.bytes : statistics.bytes.load(ordering: .relaxed))
         info.field("aof_base_size", statistics.baseBytes.load(ordering: .relaxed))
         info.field("aof_pending_rewrite", isScheduled ? 1 : 0)
         info.field("aof_buffer_length", cores.reduce(0) { $0 + $1.pendingBytes })

@@ -12,7 +12,9 @@ extension AOFState {
     /// Called once a second. Starts the AOF if `appendonly` is yes and it is not running. Starts a rewrite if the AOF has grown
     /// enough, or if one is scheduled, even with the AOF off.
     /// - Parameter dataBytes: the memory that all shards use.
-    package mutating func rewriteIfDue(in node: NodeCircumstances, dataBytes: Int) {
+    package mutating func rewriteIfDue(in node: NodeCircumstances, dataBytes: Int, flushCount: UInt64) {
+        let sinceDeletion = lastDeletion.age(
+            at: node.moment.now.rawValue / 1000, dataBytes: dataBytes, flushCount: flushCount)
         guard node.job == nil, !node.isStopping, !node.isLoading,
             settings.isOn || shared.isRewriteScheduled.load(ordering: .relaxed)
         else { return }
@@ -26,13 +28,18 @@ extension AOFState {
         // An AOF that is closing must finish first; a later call starts the new one.
         guard !writer.isEnding else { return }
         let bytes = measureFiles()
-        guard let reason = reasonToRewrite(bytes, dataBytes: dataBytes, after: seconds) else { return }
+        guard
+            let reason = reasonToRewrite(
+                bytes, dataBytes: dataBytes, after: seconds, secondsSinceDeletion: sinceDeletion)
+        else { return }
         logger.notice("Starting automatic rewriting of AOF \(reason)")
         tryRewrite(in: node)
     }
 
     /// Why an AOF of so many bytes is to be rewritten, as the end of a sentence; nil if it is not.
-    private func reasonToRewrite(_ bytes: Int, dataBytes: Int, after seconds: Int64) -> String? {
+    private func reasonToRewrite(
+        _ bytes: Int, dataBytes: Int, after seconds: Int64, secondsSinceDeletion sinceDeletion: Int64
+    ) -> String? {
         if shared.isRewriteScheduled.load(ordering: .relaxed) { return "that was scheduled" }
         // Only a rewrite recovers from a failed fsync. Pause between attempts, in case the fsync of the new files fails too.
         if refusal != 0, seconds >= RewriteRule.pauseSeconds, case .syncFailed = writer.stream.condition {
@@ -43,7 +50,9 @@ extension AOFState {
         if generations > AOFFolder.generationsMax { return "of \(generations) generations of files" }
         let rule = RewriteRule(percentage: settings.rewritePercentage, bytesMin: settings.rewriteBytesMin)
         let baseBytes = shared.statistics.baseBytes.load(ordering: .relaxed)
-        return rule.reason(bytes: bytes, baseBytes: baseBytes, dataBytes: dataBytes, after: seconds)
+        return rule.reason(
+            bytes: bytes, baseBytes: baseBytes, dataBytes: dataBytes, after: seconds,
+            secondsSinceDeletion: sinceDeletion)
     }
 
     private mutating func tryRewrite(in node: NodeCircumstances) {

@@ -107,6 +107,7 @@ package struct AOFState: ~Copyable {
     var unreadWaits: [(position: Int64, origin: CoreID, wait: UInt64)] = []
     /// The AOF was stopped for a full sync, and begins anew after it.
     package internal(set) var awaitsFullSync = false
+    var lastDeletion = MassDeletion()
     var replay: Replay?
     /// Keys that the replay kept because the other half of their RENAME was lost. `startFeeding` writes them to the AOF again.
     var keptKeys: [KeptKey] = []
@@ -215,7 +216,7 @@ package struct AOFState: ~Copyable {
     @discardableResult
     mutating func measureFiles() -> Int {
         let began = Cycles.now()
-        let bytes = shared.bytesOnDisk
+        let bytes = shared.folder.bytes
         noteLatency(cycles: Cycles.now() &- began, of: .aofFstat)
         shared.statistics.bytes.store(bytes, ordering: .relaxed)
         return bytes

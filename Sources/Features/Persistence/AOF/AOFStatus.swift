@@ -26,9 +26,6 @@ package final class AOFStatus: Sendable {
     package let acknowledged = Atomic<Int64>(0)
     /// The journal position up to which the writer has read.
     package let taken = Atomic<Int64>(0)
-    private let paddingBetween = SIMD8<UInt64>()
-    /// Preallocated bytes after the last record.
-    let preallocatedBytes = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
 
     init(coreCount: Int) { sleepers = (0..<(coreCount + 63) / 64).map { _ in PaddedCounter() } }

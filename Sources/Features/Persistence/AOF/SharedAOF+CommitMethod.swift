@@ -11,8 +11,8 @@ extension AOFFolder {
         let file = path(of: names.temporaryProbe)
         let bytes = [UInt8](repeating: LogRoom.filler, count: CommitProbe.commitBytes)
         var probe = CommitProbe()
-        // Like the AOF's writer, the probe overwrites preallocated bytes that are already on disk.
-        try disk.write(file, [UInt8](repeating: LogRoom.filler, count: CommitProbe.bytesMax))
+        // Like the AOF's writer, the probe appends.
+        try disk.write(file, [])
         var offset = 0
         let began = SystemClock.monotonic
         while let method = probe.next(spent: SystemClock.monotonic.nanoseconds(since: began)) {

@@ -52,9 +52,6 @@ package final class SharedAOF: Sendable {
 
     /// `appendonly` has gone from yes to no.
     package func noteSwitchedOff() { timesSwitchedOff.add(1, ordering: .relaxed) }
-
-    /// The size of the AOF's files on disk, without the preallocation.
-    var bytesOnDisk: Int { max(0, folder.bytes - status.preallocatedBytes.load(ordering: .relaxed)) }
 }
 
 /// The history of the node's rewrites, for INFO and for the timing of the next one. Shared; written by the first core.

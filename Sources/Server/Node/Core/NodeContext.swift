@@ -72,6 +72,8 @@ final class NodeContext: Sendable {
     let isRefusingClients = Atomic<Bool>(false)
     /// The data has been loaded.
     let isServing = Atomic<Bool>(false)
+    /// The cores that have learned of that.
+    let servingCores = Atomic<Int>(0)
     /// The exit code of the process, once it is stopping.
     let exitCode = Atomic<Int32>(0)
     // Written by all cores, and so kept apart from what every turn reads.

@@ -141,7 +141,7 @@ extension CoreState {
 
     mutating func rewriteIfDue() {
         guard id == .first else { return }
-        aof.rewriteIfDue(in: circumstances, dataBytes: node.usedBytes)
+        aof.rewriteIfDue(in: circumstances, dataBytes: node.usedBytes, flushCount: UInt64(shard.flushCount))
         performAOFActions()
     }
 
@@ -243,7 +243,10 @@ extension CoreState {
     /// The data is there: clients need not wait any longer.
     mutating func beginServing() {
         guard !node.isStopping.load(ordering: .relaxed) else { return }
-        tellAllCores { $0.conditions.remove(.loading) }
+        tellAllCores {
+            $0.conditions.remove(.loading)
+            $0.node.servingCores.add(1, ordering: .releasing)
+        }
         node.isServing.store(true, ordering: .releasing)
     }
 }

@@ -5,7 +5,6 @@ extension AOFState {
     /// Tells all cores whether the AOF refuses writes.
     mutating func publishRefusal() {
         let errno = writer.stream.refusal
-        shared.status.preallocatedBytes.store(writer.preallocatedBytes, ordering: .relaxed)
         guard errno != shared.status.refusal.load(ordering: .relaxed) else { return }
         shared.status.refusal.store(errno, ordering: .relaxed)
         // A sleeping core would accept one more write before it looks.

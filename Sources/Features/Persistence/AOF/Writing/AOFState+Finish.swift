@@ -58,14 +58,15 @@ extension AOFState {
         now = ring.now()
         for index in 0..<events.count {
             switch events[index].kind {
-            case .fileOpened, .fileWritten, .fileSynced: fileEvent(events[index], &ring, at: now)
+            case .fileOpened, .fileWritten, .fileAllocated, .fileSynced:
+                fileEvent(events[index], &ring, at: now)
             case .received: ring.recycle(events[index].buffer)
             default: break
             }
         }
     }
 
-    /// Truncates the preallocation, so that the file ends with its last record.
+    /// Frees the preallocation after the file's last record.
     private func cutPreallocation() {
         guard writer.preallocatedBytes > 0 else { return }
         do throws(DiskError) {

@@ -37,7 +37,7 @@ extension AOFState {
             guard event.failure == 0 else { return openAgain(after: event.failure, at: now) }
             writer.standing = .open
             writer.stream.opened()
-        case .fileWritten where event.file == writingFile:
+        case .fileWritten where event.file == writingFile, .fileAllocated where event.file == writingFile:
             writingFile = .none
             shared.writePoint.endOperation()
             let injected = shared.writePoint.failure() ?? (isWriteASync ? shared.syncPoint.failure() : nil)
@@ -64,7 +64,10 @@ extension AOFState {
     }
 
     private mutating func writeEnded(failure: Int32, at now: Instant) {
-        guard writer.filler.isEmpty else { return fillerWritten(failure: failure, at: now) }
+        if exchange(&writer.isPreallocating, with: false) {
+            writer.stream.roomWriteEnded()
+            return preallocationEnded(failure: failure, at: now)
+        }
         noteWrite(from: writer.writeBegan, to: now, as: writer.writeEvent)
         guard failure == 0 else { return writeFailed(failure, isPartlyWritten: true, at: now) }
         writer.inFlightWritten()
@@ -94,6 +97,7 @@ extension AOFState {
             case .rest: return
             case .writeNow: writeNow(&ring, at: &now)
             case .write(let durable): writeThroughRing(&ring, durable: durable, at: now)
+            case .makeRoom where writer.nextPreallocation.isEmpty: preallocationEnded(failure: 0, at: now)
             case .makeRoom where writer.stream.writesInPlace: preallocate(&ring, at: &now)
             case .makeRoom: preallocateThroughRing(&ring)
             case .sync:
@@ -146,18 +150,15 @@ extension AOFState {
     }
 
     private mutating func submitWrite(_ ring: inout some RingDriver & ~Copyable) {
-        isWriteASync = writer.isWritingDurably && writer.filler.isEmpty
+        isWriteASync = writer.isWritingDurably && !writer.isPreallocating
         writer.isWriteHeld = shared.writePoint.holds() || isWriteASync && shared.syncPoint.holds()
         guard !writer.isWriteHeld else { return }
         writingFile = writer.file
-        // Neither buffer is touched before `.fileWritten`.
-        if writer.filler.isEmpty {
-            unsafe ring.write(
-                writer.file, writer.inFlight.unsafeBytes, at: writer.offset, tag: 0,
-                durable: writer.isWritingDurably)
-        } else {
-            unsafe ring.write(writer.file, writer.filler.unsafeBytes, at: writer.fillerStart, tag: 0, .cached)
-        }
+        if writer.isPreallocating { return ring.reserve(writer.file, writer.nextPreallocation) }
+        // The buffer is not touched before `.fileWritten`.
+        unsafe ring.write(
+            writer.file, writer.inFlight.unsafeBytes, at: writer.offset, tag: 0,
+            durable: writer.isWritingDurably)
     }
 
     private mutating func submitSync(_ ring: inout some RingDriver & ~Copyable) {
@@ -168,42 +169,23 @@ extension AOFState {
     }
 
     private mutating func preallocateThroughRing(_ ring: inout some RingDriver & ~Copyable) {
-        let (start, end) = (writer.fillerStart, LogRoom.end(after: writer.offset))
-        guard start < end else { return writer.preallocated(upTo: start) }
-        let piece = Array(LogRoom.piece(at: start))
-        while case let rest = Int(end - start) - writer.filler.count, rest > 0 {
-            writer.filler.append(piece.span.raw.extracting(first: rest))
-        }
+        writer.isPreallocating = true
         writer.stream.roomWriteBegan()
         shared.writePoint.beginOperation()
         submitWrite(&ring)
     }
 
-    private mutating func fillerWritten(failure: Int32, at now: Instant) {
-        let end = writer.fillerStart + Int64(writer.filler.count)
-        writer.filler.removeAll(keepingCapacity: true)
-        writer.stream.roomWriteEnded()
-        guard failure != 0 else { return writer.preallocated(upTo: end) }
-        reportWriteFailure(failure)
-        writer.stream.roomFailed(failure, now: now.nanoseconds)
-    }
-
-    /// Extends the preallocation after the file's records, with blocking writes.
+    /// Extends the preallocation after the file's records, in this call.
     private mutating func preallocate(_ ring: inout some RingDriver & ~Copyable, at now: inout Instant) {
         let began = ring.now()
-        let (file, end) = (writer.file, LogRoom.end(after: writer.offset))
-        var start = writer.fillerStart
-        var failure: Int32 = 0
-        while start < end, failure == 0 {
-            let count = unsafe LogRoom.piece(at: start).withUnsafeBytes { piece in
-                unsafe ring.writeNow(file, repeating: piece, at: start, upTo: end)
-            }
-            if count > 0 { start += Int64(count) } else { failure = Int32(-count) }
-        }
+        let failure = ring.reserveNow(writer.file, writer.nextPreallocation)
         now = ring.now()
         writer.stream.noteDuration(from: began.nanoseconds, to: now.nanoseconds)
-        writer.preallocated(upTo: start)
-        guard failure != 0 else { return }
+        preallocationEnded(failure: failure, at: now)
+    }
+
+    private mutating func preallocationEnded(failure: Int32, at now: Instant) {
+        guard failure != 0 else { return writer.preallocated(upTo: writer.nextPreallocation.upperBound) }
         reportWriteFailure(failure)
         writer.stream.roomFailed(failure, now: now.nanoseconds)
     }
@@ -271,7 +253,7 @@ extension AOFState {
         writer.file = ring.openFile(next.path, .write)
     }
 
-    /// Truncates the preallocation after the file's last record, and closes the file.
+    /// Frees the preallocation after the file's last record, and closes the file.
     private func closeFile(_ ring: inout some RingDriver & ~Copyable) {
         guard writer.file != .none else { return }
         if writer.preallocatedBytes > 0 { ring.cut(writer.file, to: writer.offset) }
@@ -289,7 +271,6 @@ extension AOFState {
         closeFile(&ring)
         carryOverSyncWaiters()
         shared.status.refusal.store(0, ordering: .relaxed)
-        shared.status.preallocatedBytes.store(0, ordering: .relaxed)
         writer = AOFWriter()
         // Wake sleeping cores, so that they stop refusing writes before their next command.
         actions.append(.broadcast(.checkRefusal))

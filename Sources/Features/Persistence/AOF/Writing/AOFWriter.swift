@@ -53,8 +53,8 @@ package struct AOFWriter: ~Copyable, Sendable {
     var sealedCount = 0
     /// A batch that goes, or failed to go, through the ring.
     var inFlight = ByteBuffer()
-    /// The preallocation that goes through the ring; it begins at `fillerStart`.
-    var filler = ByteBuffer()
+    /// The operation in the ring is the `nextPreallocation`, and no write.
+    var isPreallocating = false
     /// The write through the ring uses O_DSYNC.
     var isWritingDurably = false
     /// A write or fsync that `LogStream` has started is paused at its hold point, and has not been submitted to the ring yet.
@@ -99,8 +99,11 @@ package struct AOFWriter: ~Copyable, Sendable {
     /// No write, fsync, retry or file switch is outstanding. `pending` may still hold data.
     var isSettled: Bool { inFlight.isEmpty && switches.isEmpty && stream.isIdle }
     var preallocatedBytes: Int { max(0, Int(preallocatedEnd - offset)) }
-    /// Where the next preallocation begins.
-    var fillerStart: Int64 { max(offset, preallocatedEnd) }
+    /// Empty if there is enough.
+    var nextPreallocation: Range<Int64> {
+        let start = max(offset, preallocatedEnd)
+        return start..<max(start, LogRoom.end(after: offset))
+    }
 
     /// The position in the stream at which the file begins.
     var start: UInt64 { base &- UInt64(offset) }
@@ -136,8 +139,6 @@ extension AOFWriter {
     mutating func sealBatch(at instant: Instant) {
         guard pending.count > sealedCount else { return }
         if instant >= nextMark { _ = markSynced(at: instant) }
-        let end = pendingEndInFile + Int64(hasChecksums ? LogAnnotation.checkLength : 0)
-        if LogRoom.isLineEnd(end) { pending.append("#\r\n") }
         if hasChecksums {
             // Work on a copy, to avoid overlapping access to `self` while `pending` is read.
             var sum = checksum
