@@ -41,6 +41,7 @@ static struct {
 
 // Set by the first thread that crashes.
 static atomic_int crash_signal;
+static atomic_bool is_silent;
 
 // Writing
 
@@ -174,6 +175,7 @@ static void report(int number, siginfo_t *cause, void *context) {
     if (!atomic_compare_exchange_strong(&crash_signal, &none, number)) {
         for (;;) pause();
     }
+    if (atomic_load(&is_silent)) end_process(number);
     // The log may be a pipe that nobody reads, and the crashed code may hold the dynamic linker's lock.
     signal(SIGALRM, end_process);
     signal(SIGPIPE, SIG_IGN);
@@ -194,6 +196,8 @@ static void report(int number, siginfo_t *cause, void *context) {
 }
 
 // Setting up
+
+void coronet_enable_crash_reports(int is_on) { atomic_store(&is_silent, !is_on); }
 
 static pthread_key_t stack_key;
 static bool has_stack_key;

@@ -160,7 +160,7 @@ import Testing
         #expect(help.contains("[32kb]"))
         #expect(help.contains("log-format plain | json | logfmt | legacy [plain]"))
         #expect(help.contains("coalesce-usecs <0..1000> [50] *"))
-        let parts = help.split(separator: "Refused Redis directives")
+        let parts = help.split(separator: "Refused directives")
         #expect(parts.map { $0.contains(" aof-load-corrupt-tail-max-size") } == [false, true])
     }
 }

@@ -1,7 +1,9 @@
 /// A response to `stats`: lines of `STAT name value`, then `END`.
 package struct StatLines {
     /// Numbers that do not grow with the number of nodes.
-    private static let notAdded: Set = ["pointer_size", "accepting_conns", "item_size_max", "tcp_backlog"]
+    private static let notAdded: Set = [
+        "pointer_size", "accepting_conns", "item_size_max", "tcp_backlog", "active_slabs",
+    ]
 
     package private(set) var fields: [(name: String, value: String)] = []
 
@@ -19,7 +21,8 @@ package struct StatLines {
         for (name, value) in nodes.flatMap(\.fields) where !Self.notAdded.contains(name) {
             if let number = UInt64(value) { sums[name, default: 0] &+= number }
         }
-        fields = (nodes.first?.fields ?? []).map { name, value in
+        // A node without keys lists no slab class.
+        fields = (nodes.max { $0.fields.count < $1.fields.count }?.fields ?? []).map { name, value in
             (name, own[name] ?? sums[name].map { String($0) } ?? value)
         }
     }

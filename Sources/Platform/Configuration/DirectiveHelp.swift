@@ -20,11 +20,11 @@ public enum DirectiveHelp {
             lines += ["", "\(group.rawValue):"]
             lines += members.flatMap(entry)
         }
-        lines += ["", "Ignored Redis directives (validated and shown by CONFIG GET, but without effect):"]
+        lines += ["", "Ignored directives (validated and shown by CONFIG GET, but without effect):"]
         lines += wrapped(
             Directive.all.filter { $0.standing.word == "accepted" }.map(\.name).joined(separator: " "),
             indent: 2)
-        lines += ["", "Refused Redis directives (any value but the default is an error):"]
+        lines += ["", "Refused directives (any value but the default is an error):"]
         for directive in Directive.all {
             guard case .refused(let reason) = directive.standing else { continue }
             lines += ["  \(directive.name)"] + wrapped(reason, indent: 6)

@@ -292,9 +292,12 @@ extension Directive {
             "syslog-facility",
             .choice(["user", "local0", "local1", "local2", "local3", "local4", "local5", "local6", "local7"]),
             "local0", .atStart, .accepted(Reason.syslog), .logs, "facility in syslog"),
-        .init("crash-log-enabled", .flag, "yes", .live, .accepted(Reason.crash), .logs, "report crashes"),
         .init(
-            "crash-memcheck-enabled", .flag, "yes", .live, .accepted(Reason.crash), .logs, "test memory then"),
+            "crash-log-enabled", .flag, "yes", .live, .honoured, .logs,
+            "log the signal and a backtrace at a crash"),
+        .init(
+            "crash-memcheck-enabled", .flag, "yes", .live, .accepted("a crash report has no memory test"),
+            .logs, "test memory at a crash"),
         .init(
             "always-show-logo", .flag, "no", .atStart, .accepted("there is no logo"), .logs, "show a logo"),
     ]

@@ -68,7 +68,6 @@ enum Reason {
     static let freeing = "memory is always freed incrementally"
     static let allocator = "each core has its own arena; jemalloc is not used"
     static let manager = "a node runs in the foreground; configure this in the service manager"
-    static let crash = "crash reports are left to the operating system"
     static let modules = "modules are not supported"
     static let syslog = "logs go to the log file; journald or a collector reads them from there"
 }

@@ -64,6 +64,7 @@ extension Settings {
         maxBulkBytes = store.integer("proto-max-bulk-len")
         hasStrictPipelineOrder = store["pipeline-order"] == "strict"
 
+        reportsCrashes = store.flag("crash-log-enabled")
         logLevel = LogLevel(rawValue: store["loglevel"]) ?? .notice
         logFile = store["logfile"]
         logFormat = LogFormat(rawValue: store["log-format"]) ?? .plain

@@ -164,6 +164,8 @@ public struct Settings: Sendable, Equatable {
     // Logs and latency.
     /// The least worth a line.
     public var logLevel: LogLevel
+    /// `crash-log-enabled`
+    package var reportsCrashes: Bool
     /// File; empty: standard output.
     public var logFile: String
     /// Look of the lines.

@@ -4,13 +4,14 @@ import Node
 import Reactor
 import Service
 
-/// Keeps the service manager informed while a node runs. Main thread only; silent where there is no manager.
+/// Keeps the service manager informed while a node runs. It also logs when the node is ready. Main thread only.
 struct ServiceNotifier {
     private let manager: ServiceManager?
     private let node: NodeHandle
     private let logger: Logger
     private var report: ServiceReport
     private var hasFailed = false
+    private var hasLoggedReady = false
     /// The manager has received READY=1.
     private var isReady = false
     /// The last request to extend the timeout, while data is loaded or saved.
@@ -32,12 +33,17 @@ struct ServiceNotifier {
 
     /// How long the main thread may sleep until the next `beat`; nil: as long as it likes.
     var intervalNanos: UInt64? {
-        if manager == nil { return nil }
+        if manager == nil, hasLoggedReady { return nil }
         return isReady ? report.intervalNanos : Self.lookNanos
     }
 
     /// Sends what is due: the status, the watchdog ping, and READY=1 once the data is loaded.
     mutating func beat() {
+        if !hasLoggedReady, node.isReady {
+            hasLoggedReady = true
+            // Test harnesses wait for this line of Redis, some with its mark for the level.
+            logger.notice("* Ready to accept connections")
+        }
         guard manager != nil else { return }
         if node.isSavingBeforeStop {
             extendTimeout("saving data before shutdown")
@@ -46,7 +52,7 @@ struct ServiceNotifier {
             tell(due())
             return
         }
-        guard node.isServing else { return extendTimeout("loading the data") }
+        guard hasLoggedReady else { return extendTimeout("loading the data") }
         // Repeated until the manager has received it: it may be behind, and waits for nothing else.
         isReady = tell(["READY=1", "MAINPID=\(getpid())"] + due())
         if !isReady { report.forgetStatus() }

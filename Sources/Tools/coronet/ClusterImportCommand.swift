@@ -31,7 +31,11 @@ struct SourceURL {
             throw ValidationError("Name a database of the source by --database.")
         }
         (isMemcached, usesTLS) = (parts[0] == "memcached", parts[0] == "rediss" || parts[0] == "valkeys")
-        address = try NodeAddress(parsing: place[0])
+        do { address = try NodeAddress(parsing: place[0]) } catch {
+            throw ValidationError(
+                "--from needs a host and a port, as in \(parts[0])://HOST:\(parts[0] == "memcached" ? 11211 : 6379)."
+            )
+        }
     }
 }
 

@@ -45,6 +45,7 @@ struct NodeCommand: ParsableCommand {
             return Terminal.say("configuration is valid")
         }
         let settings = Settings(store)
+        CrashReport.setEnabled(settings.reportsCrashes)
         let sink: LogSink
         do throws(ConfigFiles.Refusal) {
             sink = try LogSink(path: settings.logFile, format: settings.logFormat, level: settings.logLevel)

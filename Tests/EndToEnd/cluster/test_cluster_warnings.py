@@ -56,7 +56,7 @@ def test_versions_differ_but_their_spelling_of_users_does_not(cluster):
     for node in cluster.nodes:
         node.run("ACL", "SETUSER", "shop", "on", ">one", "+@read", "-get", "+set", "~a*")
     [warning] = [line for line in admin("check", ours.endpoint).splitlines() if line.startswith("Warning")]
-    assert "members differ in version" in warning and f"on {theirs}" in warning
+    assert "members differ in version" in warning and f"on {theirs}" in warning and "cluster restart" not in warning
 
 
 def test_no_slot_moves_to_a_node_that_would_lock_out_a_user(cluster):

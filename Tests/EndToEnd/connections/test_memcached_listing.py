@@ -61,3 +61,10 @@ def test_php_gets_all_keys(filled):
     program = '$cache = new Memcached(); $cache->addServer($argv[1], (int) $argv[2]); echo json_encode($cache->getAllKeys());'
     output = subprocess.check_output(["php", "-r", program, *map(str, filled.memcached)], timeout=120)
     assert sorted(json.loads(output) or []) == sorted(KEYS)
+
+
+def test_the_class_has_the_counters_that_exporters_need(filled):
+    totals, classes = (dict(line.split()[1:] for line in say(filled, request)[:-1]) for request in ("stats", "stats slabs"))
+    assert (classes["active_slabs"], classes["1:cmd_set"]) == ("1", str(len(KEYS)))
+    for name in ("cmd_set", "cas_hits", "cas_badval", "get_hits", "delete_hits", "incr_hits", "decr_hits", "touch_hits"):
+        assert classes[f"1:{name}"] == totals[name]

@@ -73,3 +73,14 @@ def test_the_proxy_reports_too(cluster):
 def test_only_a_client_that_may_debug_crashes_the_node(start):
     with start({"enable-debug-command": "no"}).connect() as connection:
         assert "not allowed" in connection.ask("DEBUG", "SEGFAULT")
+
+
+@pytest.mark.parametrize(("at_start", "later"), [("no", None), ("yes", "no"), ("no", "yes")])
+def test_the_report_can_be_turned_off(at_start, later):
+    server = Server(directives={"crash-log-enabled": at_start})
+    server.start()
+    with server.connect() as connection:
+        assert not later or connection.ask("CONFIG", "SET", "crash-log-enabled", later) == b"OK"
+        connection.send(encode("DEBUG", "SEGFAULT"))
+        assert server.process.wait(EXIT_SECONDS) == -signal.SIGSEGV
+    assert ("crashed: SIGSEGV" in server.log.read_text()) == (later == "yes")

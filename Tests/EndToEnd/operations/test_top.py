@@ -122,3 +122,11 @@ def test_key_groups_and_the_curve_are_summed_over_a_cluster(cluster):
     text = once(first.endpoint)
     assert re.search(rf"(?m)^pages +2 +\d+B +2\.0M +- .*{re.escape(PREFIX)}$", text), text
     assert re.search(r"MEMORY +32\.0M +64\.0M +128M \(now\) +256M +512M\nestimated hit rate( +100%){5}", text), text
+
+
+def test_a_key_that_is_only_the_most_requested_is_not_called_hot(start):
+    node = start({"hotkeys-min-rate": 1_000_000})
+    with traffic(node, ("GET", "lukewarm")):
+        wait_for(lambda: node.ask("HOTKEYS"), "the key is not sampled")
+        view = subprocess.run([settings.CORONET, "top", f"127.0.0.1:{node.port}", "--once"], capture_output=True, text=True, check=True)
+    assert "primary" in view.stdout and "lukewarm" not in view.stdout

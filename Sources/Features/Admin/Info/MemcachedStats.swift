@@ -23,7 +23,7 @@ package struct MemcachedStats {
         case "items": lines(keyCount == 0 ? [] : [("items:1:number", keyCount)])
         case "slabs":
             lines(
-                (keyCount == 0 ? [] : [("1:used_chunks", keyCount)]) + [
+                (keyCount == 0 ? [] : slabClass) + [
                     ("active_slabs", min(1, keyCount)), ("total_malloced", report.sum(\.committedBytes)),
                 ])
         case "reset": "RESET\r\n"
@@ -79,6 +79,14 @@ package struct MemcachedStats {
 
     /// Tools that list keys look for their slab classes first. All are in class 1.
     private var keyCount: Int { report.databases.first { $0.number == 0 }?.keys ?? 0 }
+
+    /// Exporters take the counts of commands from the classes, and report a server without them as down.
+    private var slabClass: Fields {
+        let counters = commands.filter {
+            $0.name.hasSuffix("_hits") || $0.name == "cmd_set" || $0.name == "cas_badval"
+        }
+        return [("1:used_chunks", keyCount)] + counters.map { ("1:\($0.name)", $0.value) }
+    }
 
     private var storage: Fields {
         [

@@ -22,6 +22,9 @@ package enum CrashReport {
         unsafe coronet_report_crashes_to(path, start, middle, end)
     }
 
+    /// `crash-log-enabled`
+    package static func setEnabled(_ isOn: Bool) { coronet_enable_crash_reports(isOn ? 1 : 0) }
+
     /// `DEBUG SEGFAULT`
     package static func crash() { coronet_crash() }
 }

@@ -44,6 +44,7 @@ extension CoreState {
     /// overtake each other.
     private mutating func applySettings(_ index: ConnectionIndex, _ change: ConfigChange) -> Progress {
         node.sink.level = admin.currentSettings().parsed.logLevel
+        CrashReport.setEnabled(admin.currentSettings().parsed.reportsCrashes)
         if change.endsAOF {
             // The AOF ends after the writes that are under way.
             return performAsOneStep(for: index) {

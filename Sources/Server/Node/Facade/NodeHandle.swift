@@ -74,6 +74,8 @@ package struct NodeHandle: Sendable {
     package var settings: Settings { context.settings }
     /// The data has been loaded.
     package var isServing: Bool { context.isServing.load(ordering: .acquiring) }
+    /// No core answers LOADING any more for the data that the node started with.
+    package var isReady: Bool { context.servingCores.load(ordering: .acquiring) >= coreCount }
     package var isStopping: Bool { context.isStopping.load(ordering: .sequentiallyConsistent) }
     package var isSavingBeforeStop: Bool { context.persistence.isAskedToStop.load(ordering: .relaxed) }
     package var isRefusingClients: Bool { context.isRefusingClients.load(ordering: .relaxed) }

@@ -49,7 +49,9 @@ struct MemberProfile {
     static func differences(among profiles: [MemberProfile]) -> [String] {
         var lines =
             difference("version", profiles) { $0.version }.map {
-                [HealthCondition.versionsDiffer.message($0)]
+                profiles.allSatisfy { $0.state.info["coronet_version"] != nil }
+                    ? [HealthCondition.versionsDiffer.message($0)]
+                    : ["\($0); that is expected while you move from one kind of server to another"]
             } ?? []
         let settings = HealthCondition.sharedDirectives.map { name in
             difference(name, profiles) {

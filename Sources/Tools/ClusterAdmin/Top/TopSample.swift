@@ -72,7 +72,8 @@ extension TopSample {
             return
         }
         hotKeys = rows.compactMap { row in
-            guard case .array(let cells) = row, cells.count >= 4, case .bulk(let key) = cells[0],
+            guard case .array(let cells) = row, cells.count >= 5, cells[4] == .integer(1),
+                case .bulk(let key) = cells[0],
                 case .integer(let rate) = cells[2], case .integer(let writes) = cells[3]
             else { return nil }
             return HotKey(key: key, perSecond: rate, writesPerSecond: writes)

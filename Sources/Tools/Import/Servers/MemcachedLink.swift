@@ -66,6 +66,8 @@ final class MemcachedLink {
         // `all` walks the LRU lists, and misses keys that move between them. Older servers have nothing else.
         var line = try ask("lru_crawler metadump hash")
         if line.hasPrefix("BADCLASS") { line = try ask("lru_crawler metadump all") }
+        // Servers from 1.6.43 on confirm the request first.
+        if line == "OK" { line = try pipe.line(idle) }
         guard line.hasPrefix("key=") else {
             if line == "END" { return spool }
             let text = "\(pipe.address) does not list its keys: \(line.prefix(200))"
