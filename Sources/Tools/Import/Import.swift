@@ -11,6 +11,8 @@
 // No write is ever sent twice. A key whose write is refused, unanswered or in any other doubt is read from the source again, and its value
 // is written. If the doubt concerns more than some keys, the shard's slots are emptied on the target and copied again.
 
+import Reactor
+
 /// Why the import stops, in words for the operator.
 package struct ImportError: Error, CustomStringConvertible {
     package let description: String
@@ -46,12 +48,18 @@ package struct ImportOptions: Sendable {
     package var targetDatabase: Int?
     /// The command that imports in the other direction.
     package var wayBack: String?
+    /// The command that sets postponed deadlines right.
+    package var restoreCommand = ""
     package var ttlSecondsMax: Int?
     /// 0 for no limit.
     package var bytesPerSecond = 0
     package var timeoutSeconds = 300
 
     var filledDatabase: Int { targetDatabase ?? 0 }
+
+    func hasTimedOut(since start: Instant) -> Bool {
+        SystemClock.monotonic > start.advanced(byMillis: UInt64(timeoutSeconds) * 1000)
+    }
 
     package init(source: [Endpoint], target: Endpoint) { (self.source, self.target) = (source, target) }
 }

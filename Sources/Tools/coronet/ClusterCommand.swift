@@ -13,7 +13,8 @@ struct ClusterCommand: ParsableCommand {
             ClusterConfigCommand.self,
             ClusterAddCommand.self, ClusterRemoveCommand.self, ClusterRebalanceCommand.self,
             ClusterReplaceCommand.self, ClusterRestartCommand.self, ClusterBackupCommand.self,
-            ClusterRestoreCommand.self, ClusterImportCommand.self, ClusterLocalCommand.self,
+            ClusterRestoreCommand.self, ClusterImportCommand.self, ClusterRestoreTTLsCommand.self,
+            ClusterLocalCommand.self,
             ClusterPublishCommand.self,
         ])
 

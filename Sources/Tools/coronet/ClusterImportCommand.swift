@@ -147,10 +147,6 @@ struct ClusterImportCommand: ParsableCommand {
     @Option(help: ArgumentHelp("Fill this database of the target. (default: 0)", valueName: "database"))
     var targetDatabase: Int?
 
-    /// The import starts itself with this: see `ImportModeKeeper.guardTarget`.
-    @Flag(help: .private)
-    var guardsTarget = false
-
     @Option(help: ArgumentHelp("From memcached: let no copied key live longer.", valueName: "seconds"))
     var maxTtl: Int?
 
@@ -200,14 +196,15 @@ struct ClusterImportCommand: ParsableCommand {
 
     func run() throws {
         Terminal.hideSecrets(alsoAfter: ["--password", "-a", "--from-password"])
-        if guardsTarget { return try ImportModeKeeper.guardTarget(try makeOptions().target) }
         // Ctrl-C also ends the `tee` that reads the output.
         signal(SIGPIPE, SIG_IGN)
         // Each shard of the source has a connection to each primary of the target.
         _ = ProcessReport.raiseDescriptorLimit(to: 65536)
         let (showProgress, json) = (Terminal.progressPrinter(redraws: !json), json)
         func report(_ event: ImportEvent) {
-            showProgress(json ? event.json.encoded : event.text, !event.isProgress)
+            if event.name == "postponing" { ImportInterrupts.notePostponing() }
+            if event.name == "restoring" { ImportInterrupts.ignoreAll() }
+            showProgress(json ? event.json.encoded : event.text, event.name != "progress")
         }
         var advice = ""
         do {
@@ -223,18 +220,10 @@ struct ClusterImportCommand: ParsableCommand {
                 guard json ? !common.dryRun : common.confirm(plan.lines) else { return }
                 advice =
                     "The target may hold a part of the keys. To start over, run the command again\(options.isFromMemcached ? "" : " with --replace")."
-                let guardProcess = plan.needsGuard ? try startGuard() : nil
-                defer { guardProcess?.send(SIGKILL) }
-                let warning = plan.mayPostponeDeadlines ? " Its keys may never expire." : ""
                 let interrupts = ImportInterrupts(follows: follow)
                 do {
-                    try Importer(plan, report: report).run {
-                        try interrupts.asksToFinish {
-                            Terminal.sayOnInterrupt("Interrupted. \(advice)\(warning)")
-                        }
-                    }
+                    try Importer(plan, report: report).run(isAskedToFinish: interrupts.asksToFinish)
                 } catch let abort as ImportInterrupts.Abort {
-                    guardProcess?.send(SIGKILL)
                     Terminal.sayOnInterrupt(
                         "Interrupted. \(abort.wasFinishing ? "The target may lack writes of the source." : advice)",
                         signals: interrupts.signals
@@ -253,13 +242,6 @@ struct ClusterImportCommand: ParsableCommand {
         }
     }
 
-    /// It inherits SIGTERM as ignored, so that it outlives this process.
-    private func startGuard() throws -> ChildProcess {
-        signal(SIGTERM, SIG_IGN)
-        return try ChildProcess(
-            ["/proc/self/exe"] + CommandLine.arguments.dropFirst() + ["--guards-target"], log: "/dev/null")
-    }
-
     /// This command with the sides exchanged.
     private func wayBack(to old: SourceURL) -> String {
         let (login, tls) = (common.login, common.login.tls)
@@ -275,11 +257,14 @@ struct ClusterImportCommand: ParsableCommand {
             prefix: "--from-", user: login.user, hasPassword: login.effectivePassword != nil,
             files: [("cacert", tls.cacert), ("cert", tls.cert), ("key", tls.key), ("sni", tls.sni)],
             flags: [("tls", tls.tls), ("verify-host", tls.verifyHost), ("insecure", tls.insecure)])
-        return words.map { word in
-            word.allSatisfy { $0.isLetter || $0.isNumber || "-_./:".contains($0) }
-                ? word
-                : "'\(word.split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''"))'"
-        }.joined(separator: " ")
+        return words.shellCommand
+    }
+
+    private var restoreCommand: String {
+        var words = ["coronet", "cluster", "restore-ttls", "\(target)"] + common.login.sharedOptions
+        if common.login.tls.verifyHost { words.append("--verify-host") }
+        if common.login.password != nil { words += ["--password", "PASSWORD"] }
+        return (words + (targetDatabase.map { ["--database", "\($0)"] } ?? [])).shellCommand
     }
 
     private func fail(_ text: String) -> Never {
@@ -295,6 +280,7 @@ struct ClusterImportCommand: ParsableCommand {
                 target, user: login.user, password: login.effectivePassword, tls: login.tls.source))
         (options.isFromMemcached, options.follows, options.replaces) = (from[0].isMemcached, follow, replace)
         (options.database, options.targetDatabase, options.ttlSecondsMax) = (database, targetDatabase, maxTtl)
+        options.restoreCommand = restoreCommand
         if !from[0].isMemcached { options.wayBack = wayBack(to: from[0]) }
         (options.bytesPerSecond, options.timeoutSeconds) = (Int((rate ?? 0) * 1_048_576), common.timeout)
         return options

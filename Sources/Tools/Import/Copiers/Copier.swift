@@ -138,15 +138,11 @@ class Copier {
         } catch let failure as LinkError {
             if failingSince == nil { context.note("Trying again: \(failure).") }
             failingSince = failingSince ?? SystemClock.monotonic
-            if hasTimedOut(since: failingSince ?? .past) {
+            if options.hasTimedOut(since: failingSince ?? .past) {
                 throw ImportError("gave up after \(options.timeoutSeconds) s: \(failure)")
             }
         }
         return false
-    }
-
-    private func hasTimedOut(since start: Instant) -> Bool {
-        SystemClock.monotonic > start.advanced(byMillis: UInt64(options.timeoutSeconds) * 1000)
     }
 
     func pause(until end: Instant) throws {
@@ -173,7 +169,7 @@ class Copier {
             try rereadDoubts()
             guard !writer.doubts.isEmpty else { break }
             nextSettling = SystemClock.monotonic.advanced(byMillis: 100)
-            if hasTimedOut(since: settledAt) {
+            if options.hasTimedOut(since: settledAt) {
                 throw ImportError("gave up after \(options.timeoutSeconds) s: \(problem)")
             }
         }

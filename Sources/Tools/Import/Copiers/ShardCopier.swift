@@ -73,7 +73,7 @@ class ShardCopier: Copier {
         }
         export.keepsExpired = writer.rule != .asTheyAre
         if writer.rule == .postponed {
-            export.mapDeadline = { [context] in try context.postponed.postpone($0) }
+            export.mapDeadline = { [context] in context.postponed.postpone($0) }
         }
         return export
     }
@@ -97,7 +97,7 @@ class ShardCopier: Copier {
     override func reread(_ keys: [[UInt8]]) throws {
         try withRepairs { export in
             try withPrimary { pipe in
-                for group in try pipe.groups(of: keys, { try waitForSource(at: pipe.address) }) {
+                try pipe.inGroups(keys, { try waitForSource(at: pipe.address) }) { group in
                     try read(group, from: pipe, into: export)
                 }
             }

@@ -150,7 +150,7 @@ extension ShardFollower {
             for key in written { uncheckedKeys.insert(arguments[key].copied()) }
         }
         let checks = knowsOfEvictions && !needed.isEmpty
-        let deadline = try postponed(time, of: command, arguments)
+        let deadline = postponed(time, arguments)
         try writer.add(
             keys: written, reading: read, of: arguments, slot: slot,
             expecting: checks ? .existed(needed.count) : .success
@@ -180,14 +180,11 @@ extension ShardFollower {
         }
     }
 
-    private func postponed(_ deadline: StreamDeadline, of command: CommandID, _ arguments: Arguments) throws
-        -> (place: Int, time: Int64)?
-    {
+    private func postponed(_ deadline: StreamDeadline, _ arguments: Arguments) -> (place: Int, time: Int64)? {
         guard writer.rule == .postponed, case .absolute(let place) = deadline,
             let time = Decimal.parse(arguments[place])
         else { return nil }
-        let isOfField = command == .hpexpireat || command == .hsetex || command == .hgetex
-        return (place, try context.postponed.postpone(time, mayBeOfField: isOfField))
+        return (place, context.postponed.postpone(time))
     }
 
     /// RESTORE key ttl payload. A server passes it on with an absolute time.

@@ -92,12 +92,17 @@ final class ShardFollower: ShardCopier {
         }
         let isCounted = position == nil
         defer { if isCounted { context.copiesUnderWay.subtract(1, ordering: .relaxed) } }
-        let pipe = try connect()
+        let (pipe, knowsVersions) = try connect()
         pipe.add(["PSYNC", position?.history ?? "?", position.map { "\($0.offset + 1)" } ?? "-1"])
         try pipe.flush()
         let line = try pipe.line { try waitForSource(at: pipe.address) }
         let words = line.split(separator: " ").map(String.init)
         link = pipe
+        if knowsVersions, line.hasPrefix("+") {
+            // CLUSTER SETSLOT on Valkey waits for the offset of each replica from version 8 on. With GETACK, this has no reply.
+            pipe.add(["REPLCONF", "version", "7.2.0", "GETACK", "*"])
+            try pipe.flush()
+        }
         if words[0] == "+CONTINUE", let (history, offset) = position {
             position = (words.count > 1 ? words[1] : history, offset)
             // A value that was read from a former primary may have writes that its successor never got.
@@ -125,7 +130,7 @@ final class ShardFollower: ShardCopier {
     }
 
     /// To a replica where there is one. After a failure the next server of the shard has its turn.
-    private func connect() throws -> Pipe {
+    private func connect() throws -> (pipe: Pipe, knowsVersions: Bool) {
         let shard = try currentShard()
         let servers = shard.replicas + [shard.primary]
         let address = nextServer.take() ?? servers[attempts % servers.count]
@@ -145,8 +150,9 @@ final class ShardFollower: ShardCopier {
         for option in [["listening-port", isWatched ? "-1" : "0"], ["version", "9.0.0"], capabilities] {
             pipe.add(["REPLCONF"] + option)
         }
-        try pipe.exchange(3, wait) { _ in }
-        return pipe
+        var replies: [Reply] = []
+        try pipe.exchange(3, wait) { replies.append($0) }
+        return (pipe, replies[1].text == "OK" && !shard.isCoronet)
     }
 
     /// A replica that can go on with the stream, for a follower that is connected to the primary.

@@ -4,10 +4,10 @@ import Reactor
 import Synchronization
 import Wire
 
-/// Keeps all members of the target in import mode, replicas too, since they may take over. Lives on the `Importer`'s thread.
+/// Keeps all members of a Coronet target in import mode, replicas too, since they may take over. Lives on the `Importer`'s thread.
 ///
-/// Coronet gets a lease, which ends by itself. On Valkey the directive is set, and a guard process unsets it if this one dies.
-package final class ImportModeKeeper {
+/// Each gets a lease, which ends by itself if the import dies.
+final class ImportModeKeeper {
     /// One member, and the thread that renews its mode. A member that is down must not hold up the others.
     private final class Member: Sendable {
         struct State {
@@ -15,8 +15,6 @@ package final class ImportModeKeeper {
             var onSince: Instant?
             var hasTried = false
             var hasRefused = false
-            /// Why its mode could not be ended.
-            var failure: String?
         }
 
         let state = Mutex(State())
@@ -27,17 +25,14 @@ package final class ImportModeKeeper {
     private static let renewalMillis = 1000
 
     private let target: Endpoint
-    private let isCoronet: Bool
-    /// The operator has set Valkey's directive, and will unset it.
-    private let leavesOn: Bool
     private var members: [NodeAddress: (member: Member, thread: Job)] = [:]
     /// By run ID: a time before the process was a primary with imported keys.
     private var primarySince: [String: Instant] = [:]
     private var last: (layout: Layout, at: Instant)
 
     /// Nil unless all primaries take the mode, and no replica refuses it.
-    init?(_ target: Endpoint, _ layout: Layout, leavesOn: Bool) throws {
-        (self.target, isCoronet, self.leavesOn) = (target, layout.isCoronet, leavesOn)
+    init?(_ target: Endpoint, _ layout: Layout) throws {
+        self.target = target
         last = (layout, SystemClock.monotonic)
         try add(layout.members)
         while !members.values.allSatisfy({ $0.member.state.withLock(\.hasTried) }) { usleep(1000) }
@@ -51,11 +46,9 @@ package final class ImportModeKeeper {
 
     private func add(_ addresses: [NodeAddress]) throws {
         for address in addresses where members[address] == nil {
-            let (member, target, isCoronet, leavesOn) = (Member(), target, isCoronet, leavesOn)
+            let (member, target) = (Member(), target)
             let thread = try Job(name: "import-mode") {
-                Self.keep(
-                    member, at: address, target.makeClient(timeoutSeconds: 2), isCoronet: isCoronet,
-                    leavesOn: leavesOn)
+                Self.keep(member, at: address, target.makeClient(timeoutSeconds: 2))
             }
             members[address] = (member, thread)
         }
@@ -83,34 +76,23 @@ package final class ImportModeKeeper {
         return nil
     }
 
-    /// Ends the mode. Returns what `review` would now, and warnings for members that may still be in it.
-    func end() -> (obstacle: String?, warnings: [String]) {
+    /// Ends the mode. Returns what `review` would now.
+    func end() -> String? {
         for (member, _) in members.values { member.mustStop.store(true, ordering: .relaxed) }
         for (_, thread) in members.values { thread.join() }
         defer { members = [:] }
-        let warnings = members.compactMap { address, entry in
-            entry.member.state.withLock(\.failure).map {
-                "Warning: run CONFIG SET import-mode no on \(address), which may still be in that mode (\($0))."
-            }
-        }
-        return (obstacle(in: last.layout), warnings.sorted())
+        return obstacle(in: last.layout)
     }
 
-    private static func keep(
-        _ member: Member, at address: NodeAddress, _ client: AdminClient, isCoronet: Bool, leavesOn: Bool
-    ) {
-        var (isLast, mayBeOn) = (false, false)
+    private static func keep(_ member: Member, at address: NodeAddress, _ client: AdminClient) {
+        var isLast = false
         while !isLast {
             isLast = member.mustStop.load(ordering: .relaxed)
-            let isOn = !isLast || leavesOn
-            func turn() throws -> Bool? {
-                try isCoronet ? lease(isOn, at: address, client) : configure(isOn, at: address, client)
-            }
+            func turn() throws -> Bool? { try lease(!isLast, at: address, client) }
             do {
                 // The first attempt may only find a connection that has broken.
                 let wasOn: Bool?
                 do { wasOn = try turn() } catch { wasOn = try turn() }
-                mayBeOn = mayBeOn || wasOn != nil
                 member.state.withLock {
                     $0.hasRefused = wasOn == nil
                     $0.onSince =
@@ -119,9 +101,6 @@ package final class ImportModeKeeper {
                 }
             } catch {
                 // The next answer says whether the mode has lasted.
-                if isLast, mayBeOn, !isCoronet, !leavesOn {
-                    member.state.withLock { $0.failure = "\(error)" }
-                }
             }
             member.state.withLock { $0.hasTried = true }
             for _ in 0..<renewalMillis / 10 where !member.mustStop.load(ordering: .relaxed) { usleep(10_000) }
@@ -135,31 +114,5 @@ package final class ImportModeKeeper {
         if Pipe.isPassing(reply.text) { throw LinkError(reply.text) }
         guard case .integer(let wasOn) = reply else { return nil }
         return wasOn == 1
-    }
-
-    private static func configure(_ isOn: Bool, at address: NodeAddress, _ client: AdminClient) throws
-        -> Bool?
-    {
-        guard let wasOn = try isConfigured(at: address, client) else { return nil }
-        guard wasOn != isOn else { return wasOn }
-        let reply = try client.request(["CONFIG", "SET", "import-mode", isOn ? "yes" : "no"], on: address)
-        if Pipe.isPassing(reply.text) || reply.text != "OK" && !isOn { throw LinkError(reply.text) }
-        return reply.text == "OK" ? wasOn : nil
-    }
-
-    /// Nil if the server has no such directive, or does not show it.
-    static func isConfigured(at address: NodeAddress, _ client: AdminClient) throws -> Bool? {
-        try client.settings(["import-mode"], of: address)?["import-mode"].map { $0 == "yes" }
-    }
-
-    /// The guard process: waits until the import has died and so closed its standard input, and then unsets Valkey's directive.
-    package static func guardTarget(_ target: Endpoint) throws {
-        let reader = LayoutReader(target)
-        let first = try reader.read()
-        while readLine() != nil {}
-        // The members of the start are the best that is known of a target which does not answer now.
-        let members = Set(first.members + ((try? reader.read())?.members ?? []))
-        let outcomes = members.map { address in Result { try configure(false, at: address, reader.client) } }
-        for outcome in outcomes { _ = try outcome.get() }
     }
 }

@@ -4,11 +4,10 @@ import Configuration
 package struct ImportEvent {
     package let text: String
     package let json: JSON
-    /// The next one replaces it.
-    package let isProgress: Bool
+    package let name: String
 
     init(_ name: String, _ text: String, _ fields: [(String, JSON)] = []) {
-        (self.text, isProgress) = (text, name == "progress")
+        (self.name, self.text) = (name, text)
         json = .members([("event", .text(name)), ("message", .text(text))] + fields)
     }
 }

@@ -22,9 +22,6 @@ package struct ImportPlan {
     /// The import cannot begin with any of these.
     package private(set) var problems: [String] = []
 
-    /// Valkey's `import-mode` on the target; nil if it has none, does not show it, or might store it.
-    private(set) var isInImportMode: Bool?
-
     /// Set if deadlines cannot be postponed.
     private(set) var deadlineWarning: String?
 
@@ -33,14 +30,11 @@ package struct ImportPlan {
     }
     var targetKeyCount: Int { target.sum { $0.keyCount(in: options.filledDatabase) } }
     var fits: Bool { byteCount <= roomBytes ?? .max }
-    /// A target in import mode evicts and expires nothing, in any database.
+    /// A target in import mode evicts and expires nothing, in any database. Whoever names a database may be importing another one too.
     var triesImportMode: Bool {
-        method == .replication && (target.isCoronet || isInImportMode != nil) && (fits || !target.mayEvict)
-            && target.shards.allSatisfy { $0.databases.allSatisfy { $0 == options.filledDatabase } }
+        method == .replication && target.isCoronet && (fits || !target.mayEvict) && !target.hasOtherDatabases
+            && (target.isCluster || options.database == nil && options.targetDatabase == nil)
     }
-    package var mayPostponeDeadlines: Bool { ruleWithoutImportMode == .postponed }
-    /// The import changes a directive of the target, which stays if it is killed.
-    package var needsGuard: Bool { triesImportMode && isInImportMode == false }
 
     package init(_ options: ImportOptions) throws {
         self.options = options
@@ -137,24 +131,6 @@ package struct ImportPlan {
             deadlineWarning =
                 "\(obstacle), so without import mode it expires keys during the import, and a key that is written as it expires may lose its TTL or older contents"
             warnings += [deadlineWarning].compactMap { $0 }
-        }
-        if !target.isCoronet, method == .replication,
-            try options.target.makeClient().request(
-                ["CLIENT", "IMPORT-SOURCE", "OFF"], on: target.shards[0].primary
-            ).text == "OK"
-        {
-            isInImportMode = try ImportModeKeeper.isConfigured(
-                at: target.shards[0].primary, options.target.makeClient())
-            if isInImportMode == true {
-                warnings.append(
-                    "the target is in import mode, and expires no key until you run CONFIG SET import-mode no"
-                )
-            } else if try Pipe(toTarget: target.shards[0].primary, options).isWatchedBySentinel(
-                target.shards[0], {})
-            {
-                // In a failover, Sentinel has the servers write their directives to their files.
-                isInImportMode = nil
-            }
         }
         // The two options have been exchanged, or the way back lacks one.
         if let database = options.database, database != 0, options.targetDatabase == nil, options.replaces,

@@ -23,6 +23,8 @@ package final class Importer {
     private var workers: [Worker] = []
     private var began = SystemClock.monotonic
     private var answeredAt = SystemClock.monotonic
+    private var sourceAnsweredAt = SystemClock.monotonic
+    private var isAskedToFinish: () throws -> Bool = { false }
     private var isWaiting = false
     private var hasCaughtUp = false
     private var finishingSince: Instant?
@@ -44,49 +46,51 @@ package final class Importer {
 
     /// - Parameter isAskedToFinish: ends `--follow` once the source is quiet and the target has all of its writes.
     ///   If it throws, the import ends at once, and the target gets its deadlines.
-    package func run(isAskedToFinish: () throws -> Bool) throws {
-        do {
-            try copy(isAskedToFinish: isAskedToFinish)
+    package func run(isAskedToFinish: @escaping () throws -> Bool) throws {
+        self.isAskedToFinish = isAskedToFinish
+        let outcome = Result {
+            try copy()
             try compareKeyCounts()
-        } catch {
-            // After the loss of the source, the target is the best copy that there is.
-            do { try letTargetExpire() } catch let second {
-                report(ImportEvent("note", "Warning: \(second)."))
+        }
+        // Also after a failure: without the source, the target is the best copy that there is.
+        stop(workers, forgetting: false)
+        let obstacle = keeper.take()?.end()
+        if context.postponed.areInUse.load(ordering: .relaxed) {
+            report(
+                ImportEvent(
+                    "restoring",
+                    "Restoring the target's TTLs, so that its keys expire. Ctrl-C does not stop this."))
+            do {
+                try DeadlineRestorer(options).run(
+                    on: target, last: context.target.withLock { $0 }, report: report)
+            } catch {
+                let cause = if case .failure(let first) = outcome { "\(first); " } else { "" }
+                throw ImportError("\(cause)\(error)\nTo restore them, run: \(options.restoreCommand)")
             }
-            throw error
         }
-        if let obstacle = try letTargetExpire() {
-            throw ImportError("keys may lack writes or TTLs, because \(obstacle)")
-        }
+        try outcome.get()
+        if let obstacle { throw ImportError("keys may lack writes or TTLs, because \(obstacle)") }
         conclude()
     }
 
-    /// Stops the copiers, and ends the import mode or sets the deadlines. Returns why the mode may not have held.
-    @discardableResult
-    private func letTargetExpire() throws -> String? {
-        stop(workers, forgetting: false)
-        let obstacle = endImportMode()
-        try context.postponed.restore(on: target, options)
-        return obstacle
-    }
-
-    @discardableResult
-    private func endImportMode() -> String? {
-        guard let (obstacle, warnings) = keeper.take()?.end() else { return nil }
-        for warning in warnings { report(ImportEvent("note", warning)) }
-        return obstacle
+    private func adopt(_ rule: DeadlineRule) {
+        context.deadlineRule.withLock { $0 = rule }
+        guard rule == .postponed else { return }
+        let text =
+            "The target's keys do not expire until the import ends. If it is killed, run: \(options.restoreCommand)"
+        report(ImportEvent("postponing", text, [("command", .text(options.restoreCommand))]))
     }
 
     /// Begins anew, without import mode.
     private func postponeDeadlines(because reason: String) {
         context.note("Copying again, because \(reason).")
         stop(workers)
-        endImportMode()
-        context.deadlineRule.withLock { [plan] in $0 = plan.ruleWithoutImportMode }
+        _ = keeper.take()?.end()
+        adopt(plan.ruleWithoutImportMode)
         mustStartOver = true
     }
 
-    private func copy(isAskedToFinish: () throws -> Bool) throws {
+    private func copy() throws {
         // The question may have taken long.
         let layout = try target.read()
         if !options.isFromMemcached, !options.replaces,
@@ -99,11 +103,8 @@ package final class Importer {
         }
         history = TargetHistory(layout)
         context.target.withLock { $0 = layout }
-        if plan.triesImportMode {
-            keeper = try ImportModeKeeper(options.target, layout, leavesOn: plan.isInImportMode == true)
-        }
-        let rule = keeper == nil ? plan.ruleWithoutImportMode : .importMode
-        context.deadlineRule.withLock { $0 = rule }
+        if plan.triesImportMode { keeper = try ImportModeKeeper(options.target, layout) }
+        adopt(keeper == nil ? plan.ruleWithoutImportMode : .importMode)
         try startAll(emptying: options.replaces)
         while true {
             usleep(Self.pollMicros)
@@ -175,8 +176,11 @@ package final class Importer {
     private func watchBothSides() throws -> Bool {
         do {
             // The target comes last: what it had confirmed before must still be there.
-            let isSourceSteady = try options.isFromMemcached || watchSource()
-            var isSteady = try watchTarget() && isSourceSteady
+            let sourceState = Result { try options.isFromMemcached || watchSource() }
+            if case .failure(let error as ImportError) = sourceState { throw error }
+            let isTargetSteady = try watchTarget(mayStartOver: (try? sourceState.get()) != nil)
+            let isSourceSteady = try sourceState.get()
+            var isSteady = isTargetSteady && isSourceSteady
             // Only now, so that a target that has a new primary is not asked at its old one for ever.
             if isSourceSteady, try copyChangedFunctions() { isSteady = try watchTarget() && isSteady }
             (answeredAt, isWaiting) = (SystemClock.monotonic, false)
@@ -185,19 +189,24 @@ package final class Importer {
             throw error
         } catch {
             if !exchange(&isWaiting, with: true) { context.note("Waiting: \(error).") }
-            guard !hasTimedOut(since: answeredAt) else {
+            guard !options.hasTimedOut(since: answeredAt) else {
                 throw ImportError("gave up after \(options.timeoutSeconds) s: \(error)")
             }
             return false
         }
     }
 
-    private func hasTimedOut(since start: Instant) -> Bool {
-        SystemClock.monotonic > start.advanced(byMillis: UInt64(options.timeoutSeconds) * 1000)
-    }
-
     private func watchSource() throws -> Bool {
-        let (time, layout) = (SystemClock.monotonic, try source.read())
+        let time = SystemClock.monotonic
+        let layout = try source.read { failure in
+            // Nothing more can come from a source that has been away since the request to finish, and clients are waiting for the target.
+            guard try isAskedToFinish(), finishingSince.map({ sourceAnsweredAt < $0 }) ?? true,
+                SystemClock.monotonic > sourceAnsweredAt.advanced(byMillis: 2 * Self.quietMillis)
+            else { return }
+            throw ImportError(
+                "the source does not answer, so the target may lack its last writes: \(failure)")
+        }
+        sourceAnsweredAt = SystemClock.monotonic
         guard
             Set(layout.shards.map(\.runID)).isDisjoint(
                 with: context.target.withLock { $0.shards.map(\.runID) })
@@ -214,7 +223,7 @@ package final class Importer {
             }
         }
         try review(openSlots: layout.openSlots, at: time)
-        guard wasSame, !layout.isMoving, !mustStartOver else { return false }
+        guard wasSame, !layout.isMoving, !source.isInFailover, !mustStartOver else { return false }
         if case let missing = layout.shards.filter({ shard in !workers.contains { $0.slots == shard.slots } }),
             !missing.isEmpty
         {
@@ -234,12 +243,13 @@ package final class Importer {
         let text =
             "slot \(slot) of the source is half moved; `redis-cli --cluster fix` finishes a move that has stopped"
         if exchange(&reportedSlot, with: slot) != slot { context.note("Waiting: \(text).") }
-        if hasTimedOut(since: since) {
+        if options.hasTimedOut(since: since) {
             throw ImportError("gave up after \(options.timeoutSeconds) s: \(text)")
         }
     }
 
-    private func watchTarget() throws -> Bool {
+    /// - Parameter mayStartOver: false while the source is away, since the target may then hold the only copy.
+    private func watchTarget(mayStartOver: Bool = true) throws -> Bool {
         let (time, layout) = (SystemClock.monotonic, try target.read())
         let before = context.target.withLock { exchange(&$0, with: layout) }
         for shard in layout.shards {
@@ -250,6 +260,9 @@ package final class Importer {
         let isNews = evictedCount > 0 && !context.isEvicting.exchange(true, ordering: .relaxed)
         if evictedCount == 0 { context.unevictedAt.withLock { $0 = time } }
         if let obstacle = try keeper?.review(layout) { postponeDeadlines(because: obstacle) }
+        if keeper != nil, layout.hasOtherDatabases, finishingSince == nil {
+            postponeDeadlines(because: "another database of the target is in use")
+        }
         // A server that does not answer is what the verdict is about.
         let verdict = history.judge(layout, at: SystemClock.monotonic) { try? target.info(of: $0) }
         if case .broken(let reason) = verdict {
@@ -259,7 +272,7 @@ package final class Importer {
         }
         guard mustStartOver else { return verdict == .whole && !isNews }
         // A key that is on its way between two primaries could escape the flush.
-        guard !layout.isMoving else { return false }
+        guard !layout.isMoving, mayStartOver else { return false }
         stop(workers)
         try startAll(emptying: true)
         mustStartOver = false
@@ -318,7 +331,7 @@ package final class Importer {
     /// Returns whether the import is complete.
     private func showProgress(isSteady: Bool) throws -> Bool {
         let (now, keys) = (SystemClock.monotonic, total(\.keyCount))
-        if let finishingSince, hasTimedOut(since: finishingSince) {
+        if let finishingSince, options.hasTimedOut(since: finishingSince) {
             throw ImportError(
                 "the source was not quiet, or the target did not catch up, within \(options.timeoutSeconds) s"
             )
@@ -427,6 +440,11 @@ package final class Importer {
         }
         if let warning = plan.deadlineWarning, context.deadlineRule.withLock({ $0 == .asTheyAre }) {
             lines.append("Warning: \(warning).")
+        }
+        if case let count = context.postponed.shortenedCount.load(ordering: .relaxed), count > 0 {
+            lines.append(
+                "Warning: \(counted(count, "deadline")) between the years 3084 and 4199 became the year 3084."
+            )
         }
         let (conflicts, unreadable) = (context.listings.conflictCount, total(\.unreadableCount))
         if conflicts > 0 {

@@ -87,16 +87,7 @@ package final class Verifier {
         _ layout: Layout, isSource: Bool, about keys: [[UInt8]], _ commands: [[String]],
         _ body: ([UInt8], [Reply]) throws -> Void
     ) throws {
-        var batches: [(node: NodeAddress, keys: ArraySlice<[UInt8]>)] = []
-        for (owner, own) in Dictionary(grouping: keys, by: { layout.owners[$0.slot] }) {
-            let node = layout.shards[owner].primary
-            let groups =
-                try commands.contains(["DUMP"])
-                ? pipe(to: node, isSource: isSource).groups(of: own) {} : [own[...]]
-            batches += groups.map { (node, $0) }
-        }
-        for (node, own) in batches {
-            let pipe = try pipe(to: node, isSource: isSource)
+        func ask(about own: ArraySlice<[UInt8]>, on node: NodeAddress, _ pipe: Pipe) throws {
             for key in own {
                 for words in commands {
                     pipe.output.array(words.count + 1)
@@ -114,6 +105,15 @@ package final class Verifier {
                 if replies.count == commands.count {
                     try body(left.removeFirst(), exchange(&replies, with: []))
                 }
+            }
+        }
+        for (owner, own) in Dictionary(grouping: keys, by: { layout.owners[$0.slot] }) {
+            let node = layout.shards[owner].primary
+            let pipe = try pipe(to: node, isSource: isSource)
+            if commands.contains(["DUMP"]) {
+                try pipe.inGroups(own, {}) { try ask(about: $0, on: node, pipe) }
+            } else {
+                try ask(about: own[...], on: node, pipe)
             }
         }
     }
@@ -198,7 +198,8 @@ package final class Verifier {
         guard let first = theirs.deadline, let second = ours.deadline else {
             return theirs.deadline == ours.deadline ? nil : "has another TTL"
         }
-        return abs(first - second) <= Self.toleranceMillis ? nil : "has another TTL"
+        let gap = min(abs(first - second), abs(PostponedDeadlines.shortened(first) - second))
+        return gap <= Self.toleranceMillis ? nil : "has another TTL"
     }
 
     /// Servers encode one value in different ways. The bytes are what the digest leaves out.

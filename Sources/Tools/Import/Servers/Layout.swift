@@ -91,6 +91,7 @@ struct Layout: Sendable {
         }
     }
 
+    var hasOtherDatabases: Bool { shards.contains { $0.databases.contains { $0 != 0 } } }
     var isMoving: Bool { !openSlots.isEmpty }
     var isCoronet: Bool { shards.allSatisfy(\.isCoronet) }
 

@@ -7,18 +7,21 @@ import Wire
 /// A cluster is known by its node IDs, and a primary outside one by its replication history.
 final class LayoutReader {
     let client: AdminClient
+    private let side: Endpoint
     /// The primaries first.
     private var known: [NodeAddress]
     private var nodeIDs: Set<String> = []
     /// Outside a cluster: the primary as it last answered.
     private var last: Layout.Shard?
-    /// Its former replicas that answered when they were last asked.
-    private var unlisted: Set<NodeAddress> = []
+    /// Its former replicas that answered when they were last asked, and when each was last a replica or watched by Sentinel.
+    private var unlisted: [NodeAddress: Instant] = [:]
+    /// Sentinel has promoted a replica, and clients may be writing there although the primary has not been told yet.
+    private(set) var isInFailover = false
     /// A primary that was replaced because it did not answer.
     private var replaced: (shard: Layout.Shard, nextLook: Instant)?
 
     init(_ side: Endpoint, knowing layout: Layout? = nil) {
-        client = side.makeClient()
+        (self.side, client) = (side, side.makeClient())
         known = layout.map { $0.shards.map(\.primary) + $0.members } ?? [side.address]
         if layout?.isCluster == false { last = layout?.shards[0] }
     }
@@ -38,7 +41,8 @@ final class LayoutReader {
         }
     }
 
-    func read() throws -> Layout {
+    /// - Parameter afterFailure: throws to leave the other servers unasked.
+    func read(afterFailure: (any Error) throws -> Void = { _ in }) throws -> Layout {
         var failure: (any Error)?
         // The first attempt may only find a connection that has broken.
         for node in last.map({ last in [last.primary, last.primary] + known.filter { $0 != last.primary } })
@@ -55,6 +59,7 @@ final class LayoutReader {
                 throw error
             } catch {
                 failure = failure ?? error
+                try afterFailure(error)
             }
         }
         known.append(known.removeFirst())
@@ -70,21 +75,37 @@ final class LayoutReader {
             }
             replaced = (last, .past)
         }
-        unlisted.formUnion(last?.replicas ?? [])
-        unlisted.subtract(shard.replicas + [shard.primary])
+        for replica in last?.replicas ?? [] { unlisted[replica] = SystemClock.monotonic }
+        for server in shard.replicas + [shard.primary] { unlisted[server] = nil }
         last = shard
-        forgetDetachedReplicas()
+        forgetDetachedReplicas(of: shard)
         try checkReplaced(by: shard)
     }
 
-    /// A replica that becomes a primary while its own primary serves has been taken out of service. It has the history too.
-    private func forgetDetachedReplicas() {
-        for server in unlisted {
+    /// A replica that becomes a primary while its own primary serves has been taken out of service, unless Sentinel has promoted it. It
+    /// has the history too.
+    private func forgetDetachedReplicas(of shard: Layout.Shard) {
+        isInFailover = false
+        for (server, lastSeen) in unlisted {
             // One that is down may yet return and take over.
-            let role = (try? info(of: server))?["role"]
-            if role != "slave" { unlisted.remove(server) }
-            if role == "master" { known.removeAll { $0 == server } }
+            let fields = try? info(of: server)
+            unlisted[server] = fields == nil ? nil : SystemClock.monotonic
+            guard let fields, fields["role"] == "master" else { continue }
+            if !isWatched(Layout.Shard(primary: server, slots: [], info: fields)) {
+                // Sentinel's own connection is closed in a promotion.
+                let mayBeWatched =
+                    SystemClock.monotonic < lastSeen.advanced(byMillis: 5000) && isWatched(shard)
+                unlisted[server] = mayBeWatched ? lastSeen : nil
+            }
+            if unlisted[server] == nil { known.removeAll { $0 == server } } else { isInFailover = true }
         }
+    }
+
+    /// A server that does not answer now is asked again at the next reading.
+    private func isWatched(_ shard: Layout.Shard) -> Bool {
+        shard.number("pubsub_channels") > 0
+            && (try? Pipe(to: shard.primary, of: side, timeoutSeconds: 5).isWatchedBySentinel(shard, {}))
+                != false
     }
 
     /// Throws if the former primary was only out of reach, and goes on beside its successor.
@@ -97,6 +118,8 @@ final class LayoutReader {
         guard fields["run_id"] == former.runID, fields["role"] == "master", former.runID != shard.runID else {
             return replaced = nil
         }
+        // Sentinel makes one of them a replica.
+        guard !isWatched(shard) else { return isInFailover = true }
         throw ImportError(
             "\(former.primary) and \(shard.primary) are both primaries of one history, so it is unknown which one clients use"
         )

@@ -43,6 +43,9 @@ final class Pipe {
     private let connection: NodeConnection
     private let timeoutSeconds: Int
     private var chunk: [UInt8]
+    private var receivedBytes = 0
+    /// The size that is assumed for a value, on a server that refuses MEMORY USAGE.
+    private var guessedValueBytes = bytesInFlightMax / 8
 
     /// - Parameter speaksRESP: false for memcached, which has no AUTH.
     init(to address: NodeAddress, of side: Endpoint, speaksRESP: Bool = true, timeoutSeconds: Int) throws {
@@ -55,8 +58,11 @@ final class Pipe {
     }
 
     /// A connection to a server of the target, in the database that is filled.
-    convenience init(toTarget address: NodeAddress, _ options: ImportOptions, _ idle: Idle = {}) throws {
-        try self.init(to: address, of: options.target, timeoutSeconds: options.timeoutSeconds)
+    convenience init(
+        toTarget address: NodeAddress, _ options: ImportOptions, timeoutSeconds: Int? = nil, _ idle: Idle = {}
+    ) throws {
+        try self.init(
+            to: address, of: options.target, timeoutSeconds: timeoutSeconds ?? options.timeoutSeconds)
         if options.filledDatabase != 0 { try run(["SELECT", "\(options.filledDatabase)"], nil, idle) }
     }
 
@@ -92,6 +98,7 @@ final class Pipe {
         }
         guard count != 0 else { throw LinkError("\(address): the server closed the connection") }
         input.append(chunk[..<(count ?? 0)])
+        receivedBytes += count ?? 0
         return count ?? 0
     }
 
@@ -190,22 +197,24 @@ final class Pipe {
         return isWatched
     }
 
-    /// Divides keys into groups whose values take about `bytesInFlightMax` or are one key. The replies that a server has not sent yet count
-    /// toward its `maxmemory`, so it would evict for a long pipeline of DUMPs.
-    func groups(of keys: [[UInt8]], _ idle: Idle) throws -> [ArraySlice<[UInt8]>] {
-        guard keys.count > 1 else { return [keys[...]] }
+    /// Lets `read` fetch the keys in groups whose values take about `bytesInFlightMax` or are one key. The replies that a server has not
+    /// sent yet count toward its `maxmemory`, so it would evict for a long pipeline of DUMPs.
+    func inGroups(_ keys: [[UInt8]], _ idle: Idle, _ read: (ArraySlice<[UInt8]>) throws -> Void) throws {
+        guard keys.count > 1 else { return try read(keys[...]) }
         for key in keys { add(["MEMORY", "USAGE"], key) }
-        var (groups, start, end, bytes) = ([ArraySlice<[UInt8]>](), 0, 0, 0)
-        try exchange(keys.count, idle) { reply in
-            // A server that refuses the command gets a few keys at a time.
-            let size = reply == .null ? 0 : min(Int(reply.text) ?? Self.bytesInFlightMax / 8, 1 << 40)
-            if end > start, bytes + size > Self.bytesInFlightMax {
-                groups.append(keys[start..<end])
-                (start, bytes) = (end, 0)
-            }
-            (end, bytes) = (end + 1, bytes + size)
+        var (sizes, start, bytes) = ([Int?](), 0, 0)
+        try exchange(keys.count, idle) {
+            sizes.append($0 == .null ? 0 : Int($0.text).map { min($0, 1 << 40) })
         }
-        return groups + [keys[start...]]
+        for end in 1...keys.count {
+            bytes += sizes[end - 1] ?? guessedValueBytes
+            guard end == keys.count || bytes + (sizes[end] ?? guessedValueBytes) > Self.bytesInFlightMax
+            else { continue }
+            let before = receivedBytes
+            try read(keys[start..<end])
+            guessedValueBytes = max(guessedValueBytes / 2, (receivedBytes - before) / (end - start))
+            (start, bytes) = (end, 0)
+        }
     }
 
     /// Whether an error reply says that the command has not run, and may succeed later or elsewhere.
