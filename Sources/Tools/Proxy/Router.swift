@@ -39,6 +39,8 @@ final class Router {
     var replicaHealth: [NodeAddress: ReplicaHealth] = [:]
     /// By node ID: until when it gets no question that another node can answer.
     var silentUntil: [String: Instant] = [:]
+    /// By node ID, as of the last tick: for how long a node has left reads unanswered.
+    var silenceNanos: [String: UInt64] = [:]
     /// Nil without `--hot-keys`.
     let hotCopies: HotCopies?
     /// Nil without `--miss-after-ms`.
@@ -86,6 +88,7 @@ final class Router {
         context.heldRequests.add(held.count - reportedHeld, ordering: .relaxed)
         reportedHeld = held.count
         for client in clients.values where client.leftAt != nil { reviewDeparted(client) }
+        silenceNanos.removeAll()
         for backend in backends.values where !backend.requests.isEmpty {
             if backend.isReady, keepWaiting(on: backend) { continue }
             if isSlowReplica(backend) {

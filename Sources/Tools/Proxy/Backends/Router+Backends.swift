@@ -65,7 +65,7 @@ extension Router {
                     endpoint, purpose == .subscriber ? .v2 : state.version, purpose, login, owner: client))
         }
         if state.scriptUse != nil, !state.prefersReplica {
-            return send(script: request, to: endpoint, as: login)
+            return send(script: request, to: map.mainPorts[endpoint], as: login)
         }
         let isApart = state.isRepeatable && !state.goesWithWrites
         let (purpose, lane): (Backend.Purpose, Int) =

@@ -49,6 +49,14 @@ extension Router {
     /// How long a request that can do without a primary waits for it.
     private static let omitAfterNanos: UInt64 = 2_000_000_000
 
+    /// The parts whose nodes have not been silent for so long already, or all if each has.
+    func withoutSilentNodes(_ parts: [Request], after nanos: UInt64? = nil) -> [Request] {
+        let heard = parts.filter {
+            silenceNanos[$0.details.node?.id ?? ""] ?? 0 < nanos ?? Self.omitAfterNanos
+        }
+        return heard.isEmpty ? parts : heard
+    }
+
     /// For a read. After WATCH, a false miss could decide what the transaction writes.
     func fallback(for id: CommandID, of client: Client) -> Request.Fallback {
         let runsOnShard = commands.profile(of: id).route != .connection && !id.runsScript && !id.isContainer
@@ -89,6 +97,9 @@ extension Router {
     /// answered or sent to another node, and placeholders take their replies.
     func abandonOverdueRequests(on backend: Backend) {
         let silence = now.nanoseconds(since: backend.lastProgress)
+        if backend.key.purpose == .reads, let id = backend.nodeID {
+            silenceNanos[id] = max(silence, silenceNanos[id] ?? 0)
+        }
         guard !backend.isReady || silence >= min(misses?.afterNanos ?? .max, Self.omitAfterNanos) else {
             return
         }

@@ -1,5 +1,6 @@
 import Commands
 import Synchronization
+import Reactor
 import Wire
 
 struct Credentials: Hashable {
@@ -18,6 +19,8 @@ final class Login {
     var clientCount = 0
     /// A node has refused this user a SCRIPT command that the proxy needed, so the next is first tried with the proxy's own login.
     var prefersOwnLogin = false
+    /// Until then SCRIPT EXISTS is not asked, since both logins have been denied it.
+    var asksForScriptsFrom = Instant.past
     var recentTotals = RecentTotals()
     /// As `Router.backendCache`.
     var backendCache: [Backend?] = []

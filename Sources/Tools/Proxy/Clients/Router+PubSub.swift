@@ -114,7 +114,7 @@ extension Router {
             if subscription.kind == .shard {
                 part.state.slot = Slot.of(key: name.span.raw)
             } else if node == nil {
-                part.state.destination = .firstShard
+                part.state.destination = .anyPrimary
             }
             part.details.node = node
             return part

@@ -3,7 +3,7 @@ import Wire
 
 /// How the replies to a command's parts become one. An error from any part is the reply.
 enum ReplyMerge {
-    case first, sum, concatenate, random
+    case first, sum, concatenate, union, random
     /// Arrays of names and counts, with the same names.
     case sumByName
     /// The exception: an error is the reply only if all parts fail, and NOTBUSY only if all say it.
@@ -52,6 +52,10 @@ enum ReplyMerge {
             guard headers.count == replies.count else { return false }
             out.array(headers.reduce(0) { $0 + $1.parts })
             for (reply, header) in zip(replies, headers) { out.buffer.append(reply[header.end...]) }
+        case .union:
+            let items = Set(replies.flatMap(Self.elements))
+            out.array(items.count)
+            for item in items { out.buffer.append(item) }
         case .sumByName:
             let lists = replies.map(Self.elements)
             guard lists.allSatisfy({ $0.count == lists[0].count && $0.count % 2 == 0 }) else { return false }

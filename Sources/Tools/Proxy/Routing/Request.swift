@@ -29,7 +29,7 @@ final class Request {
         case slotOwner
         /// It has no key, so each retry goes to the next primary.
         case anyPrimary
-        /// It has no key, but belongs on the owner of slot 0: a subscriber is counted there, and a script may name keys there.
+        /// It has no key, but runs a script, which may name keys of slot 0.
         /// So it waits for a failover, and goes to any primary only if none is to be expected.
         case firstShard
     }

@@ -34,7 +34,7 @@ extension Router {
             if !needsBusyNodes { part.state.fallback = .omitBesideOthers }
             parts.append(part)
         }
-        start(parts, merge, .everything, of: client)
+        start(needsBusyNodes ? parts : withoutSilentNodes(parts), merge, .everything, of: client)
         return true
     }
 
@@ -67,9 +67,10 @@ extension Router {
         }
     }
 
-    /// Whether a second node may get the request while the first has not answered.
+    /// Whether a second node may get the request while the first has not answered. Two subscriptions would double each message.
     func mayLeaveSilentNode(_ request: Request) -> Bool {
         request.state.destination == .anyPrimary && request.state.isRepeatable
+            && request.state.kind != .subscribe
             && !request.state.needsOwnConnection && request.client != nil && map.liveShards.count > 1
     }
 

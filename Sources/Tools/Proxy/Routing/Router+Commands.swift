@@ -83,9 +83,13 @@ extension Router {
             return forward(arguments, spec.id, to: Slot.of(key: arguments[1]), .everything, of: client)
         case .tagInvalidate, .tagInvalidatePrefix: return forwardInvalidation(arguments, of: client)
         case .mcflush: return broadcast(arguments, spec, .first, of: client)
-        case .pubsub where spec.subcommand == .pubsubShardChannels:
-            return askLivePrimaries(arguments, .concatenate, of: client)
-        case .pubsub where spec.subcommand == .pubsubShardNumSub:
+        // Subscribers stay on the node to which an outage has led them.
+        case .pubsub where [.pubsubChannels, .pubsubShardChannels].contains(spec.subcommand):
+            return askLivePrimaries(arguments, .union, of: client)
+        case .pubsub
+        where spec.subcommand == .pubsubShardNumSub
+            || spec.subcommand == .pubsubNumSub
+                && !arguments.words.contains(where: { Subscription(kind: .channel, name: $0).isNotification }):
             return askLivePrimaries(arguments, .sumByName, of: client)
         case .script, .function: return routeScriptControl(arguments, spec, of: client)
         case _ where spec.id.runsScript && slots(arguments, spec).isEmpty, .publish, .pubsub:

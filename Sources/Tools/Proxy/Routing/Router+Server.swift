@@ -57,7 +57,8 @@ extension Router {
             out.verbatim(context.info(sections: sections, map: map, uncounted: commandCount, totals: totals))
             return true
         }
-        start(parts, merge, access, of: client)
+        // Page views wait for a plain INFO.
+        start(withoutSilentNodes(parts, after: isPlain ? 400_000_000 : nil), merge, access, of: client)
         return true
     }
 

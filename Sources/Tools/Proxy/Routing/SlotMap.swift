@@ -27,6 +27,8 @@ struct SlotMap: Sendable {
     private(set) var nodeIDs: [NodeAddress: String] = [:]
     /// For each endpoint, the endpoints of its live replicas that are not avoided.
     private(set) var replicas: [[Int]] = []
+    /// For each endpoint, the main port of its node.
+    private(set) var mainPorts: [Int] = []
     private var publishedReplicas: [[Int]] = []
     private var indices: [NodeAddress: Int] = [:]
     /// The same by announced host name.
@@ -56,9 +58,10 @@ struct SlotMap: Sendable {
             let followers = topology.nodes.filter { $0.primary == node.id && !$0.failed }.compactMap {
                 add($0, port: $0.port)
             }
+            let main = add(node, port: node.port)
             for core in [ClusterTopology.CorePort(port: node.port, slots: node.slots)] + node.cores {
                 guard let index = add(node, port: core.port) else { continue }
-                replicas[index] = followers
+                (replicas[index], mainPorts[index]) = (followers, main ?? index)
                 for slot in core.slots.joined() { owners[slot] = Int32(index) }
             }
         }
@@ -103,15 +106,13 @@ struct SlotMap: Sendable {
 
     /// The index of the main port of the node that has this core port.
     func mainPort(behind endpoint: NodeAddress) -> Int? {
-        guard let id = nodeIDs[endpoint], let node = topology[id], node.port != endpoint.port else {
-            return nil
-        }
-        return NodeAddress(known: node.host, port: node.port).flatMap(member(at:))
+        indices[endpoint].flatMap { mainPorts[$0] == $0 ? nil : mainPorts[$0] }
     }
 
     mutating func index(of endpoint: NodeAddress) -> Int {
         if let index = indices[endpoint] { return index }
         indices[endpoint] = endpoints.count
+        mainPorts.append(endpoints.count)
         endpoints.append(endpoint)
         replicas.append([])
         return endpoints.count - 1

@@ -134,9 +134,10 @@ extension Router {
         }
     }
 
-    /// A script exists if the proxy can supply it, or every primary has it.
+    /// A script exists if the proxy can supply it, or every primary says that it has it.
     private func finding(_ arguments: Arguments) -> ReplyMerge {
         let (digests, texts) = (arguments.words[2...].map { SHA1(hexadecimal: $0.span.raw) }, scripts.texts)
+        let primaryCount = map.primaries.count
         return .custom { replies, out in
             let lists = replies.map(ReplyMerge.elements)
             guard !lists.isEmpty, lists.allSatisfy({ $0.count == digests.count }) else {
@@ -146,7 +147,10 @@ extension Router {
             for (index, digest) in digests.enumerated() {
                 let isKept = digest.flatMap { texts[$0] } != nil
                 out.integer(
-                    isKept || lists.allSatisfy { ReplyMerge.value($0[index]) == .integer(1) } ? 1 : 0)
+                    isKept
+                        || lists.count == primaryCount
+                            && lists.allSatisfy { ReplyMerge.value($0[index]) == .integer(1) }
+                        ? 1 : 0)
             }
             return true
         }

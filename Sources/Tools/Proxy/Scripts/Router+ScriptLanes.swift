@@ -2,7 +2,8 @@ import Reactor
 import Wire
 
 // A node answers the requests of a connection in order, so nothing behind an endless script gets even BUSY. Scripts therefore have
-// shared connections of their own, the lanes, and a lane that has stalled gets no more of them.
+// shared connections of their own, the lanes, and a lane that has stalled gets no more of them. Lanes lead to the main port, so that
+// their number does not grow with the cores.
 extension Router {
     static let scriptLanesMax = 4
     private static let stalledAfterNanos: UInt64 = 5_000_000

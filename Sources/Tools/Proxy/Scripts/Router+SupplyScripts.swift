@@ -20,6 +20,8 @@ private final class Supply {
     let request: Request
     let backend: Backend
     var missing: ArraySlice<Need>
+    /// Nobody may ask the node, so it may well have those scripts.
+    var isGuess = false
     /// The words of each of the request's commands, once a script is found to be missing.
     var commands: [[[UInt8]]] = []
 
@@ -44,11 +46,20 @@ extension Router {
         guard request.state.scriptForm == nil || !isMarked && !request.state.isRepeatable,
             let supply = makeSupply(for: request, on: backend)
         else { return false }
+        let login = request.client?.login
+        guard now >= login?.asksForScriptsFrom ?? .past else {
+            supply.isGuess = true
+            supplyNextScript(supply)
+            return true
+        }
         let digests = supply.missing.map { Array($0.script.digest.hexadecimal.utf8) }
         askScript("EXISTS", digests, for: supply) { [self] reply in
             let found = ReplyMerge.elements(reply).map { ReplyMerge.value($0) == .integer(1) }
             if found.count == digests.count {
                 supply.missing = zip(supply.missing, found).filter { !$0.1 }.map { $0.0 }[...]
+            } else {
+                supply.isGuess = true
+                login?.asksForScriptsFrom = now.advanced(byMillis: 1000)
             }
             supplyNextScript(supply)
         }
@@ -94,21 +105,21 @@ extension Router {
         let name = Array((Self.keyword(call[0]) == "evalsha" ? "EVAL" : "EVAL_RO").utf8)
         // An earlier attempt has put the text in.
         guard Self.keyword(call[0]).hasPrefix("evalsha") else { return supplyNextScript(supply) }
-        askPermission(for: call, supply) { [self] mayCall in
-            guard mayCall else { return supplyNextScript(supply) }
-            askPermission(for: [name] + call[1...], supply) { [self] maySendText in
-                if maySendText || need.isKept, awaitsDelivery(of: need.script, supply) {
-                    return hold(supply.request, "\(supply.backend.endpoint) lacks the script")
-                }
-                if maySendText {
-                    supply.commands[index].replaceSubrange(0..<2, with: [name, need.script.text])
-                } else if need.isKept {
-                    return askScript("LOAD", [need.script.text], for: supply) { [self] _ in
-                        supplyNextScript(supply)
-                    }
-                }
-                supplyNextScript(supply)
+        // The same call with an empty script tells whether the user may make it, since a node checks permissions first.
+        let probes = [call[0], name].map { [$0, Array(Backend.emptyScript.utf8)] + call[2...] }
+        ask(probes, for: supply, withOwnLogin: false, mayBeHeld: true) { [self] replies in
+            let (mayCall, maySendText) = (!Self.isDenial(replies[0]), !Self.isDenial(replies[1]))
+            guard mayCall, maySendText || need.isKept else { return supplyNextScript(supply) }
+            if !supply.isGuess, awaitsDelivery(of: need.script, supply) {
+                return hold(supply.request, "\(supply.backend.endpoint) lacks the script")
             }
+            guard maySendText else {
+                return askScript("LOAD", [need.script.text], for: supply) { [self] _ in
+                    supplyNextScript(supply)
+                }
+            }
+            supply.commands[index].replaceSubrange(0..<2, with: [name, need.script.text])
+            supplyNextScript(supply)
         }
     }
 
@@ -139,19 +150,14 @@ extension Router {
 
     // MARK: Questions to the node
 
-    /// Whether the client's user may make a call. The same call with `Backend.emptyScript` tells, since a node checks permissions first.
-    private func askPermission(for call: [[UInt8]], _ supply: Supply, then next: @escaping (Bool) -> Void) {
-        let words = [call[0], Array(Backend.emptyScript.utf8)] + call[2...]
-        ask(words, for: supply, withOwnLogin: false, mayBeHeld: true) { next(!Self.isDenial($0)) }
-    }
-
     /// Sends a subcommand of SCRIPT as the client's user, or else with the proxy's own login. `next` gets a denial if neither may.
     private func askScript(
         _ subcommand: String, _ arguments: [[UInt8]], for supply: Supply,
         then next: @escaping ([UInt8]) -> Void
     ) {
         let words = [Array("SCRIPT".utf8), Array(subcommand.utf8)] + arguments
-        let finish: ([UInt8]) -> Void = { [self] reply in
+        let finish: ([[UInt8]]) -> Void = { [self] replies in
+            let reply = replies[0]
             guard let error = Self.errorText(of: reply.span.raw), !Self.isDenial(reply) else {
                 return next(reply)
             }
@@ -159,33 +165,42 @@ extension Router {
             fail(supply.request, (supply.isTransaction ? Self.abortPrefix : "") + error)
         }
         guard let login = supply.request.client?.login else {
-            return ask(words, for: supply, withOwnLogin: true, then: finish)
+            return ask([words], for: supply, withOwnLogin: true, then: finish)
         }
         let isOwnFirst = login.prefersOwnLogin
-        ask(words, for: supply, withOwnLogin: isOwnFirst) { [self] reply in
-            guard Self.isDenial(reply) else { return finish(reply) }
+        ask([words], for: supply, withOwnLogin: isOwnFirst) { [self] replies in
+            guard Self.isDenial(replies[0]) else { return finish(replies) }
             login.prefersOwnLogin = !isOwnFirst
-            ask(words, for: supply, withOwnLogin: !isOwnFirst, then: finish)
+            ask([words], for: supply, withOwnLogin: !isOwnFirst, then: finish)
         }
     }
 
-    /// Without a reply, the request is held and begins anew.
-    /// - Parameter mayBeHeld: A node may treat the question as a write.
+    /// Unless each question gets a reply, the request is held and begins anew.
+    /// - Parameter mayBeHeld: A node may treat the questions as writes.
     private func ask(
-        _ words: [[UInt8]], for supply: Supply, withOwnLogin: Bool, mayBeHeld: Bool = false,
-        then next: @escaping ([UInt8]) -> Void
+        _ questions: [[[UInt8]]], for supply: Supply, withOwnLogin: Bool, mayBeHeld: Bool = false,
+        then next: @escaping ([[UInt8]]) -> Void
     ) {
         let (request, endpoint) = (supply.request, supply.backend.endpoint)
         guard let client = request.client else { return }
-        let question = makeRequest(for: client)
-        question.command.append(words: words)
-        (question.state.isRepeatable, question.state.isTracked) = (true, false)
-        (question.state.usesOwnLogin, question.state.goesWithWrites) = (withOwnLogin, mayBeHeld)
-        question.details.takesReply = { [self] reply in
-            guard !client.isClosed else { return complete(request) { _ in } }
-            if reply.isEmpty { hold(request, "\(endpoint) does not answer") } else { next(reply) }
+        var (replies, left) = (questions.map { _ in [UInt8]() }, questions.count)
+        for (place, words) in questions.enumerated() {
+            let question = makeRequest(for: client)
+            question.command.append(words: words)
+            (question.state.isRepeatable, question.state.isTracked) = (true, false)
+            (question.state.usesOwnLogin, question.state.goesWithWrites) = (withOwnLogin, mayBeHeld)
+            question.details.takesReply = { [self] reply in
+                (replies[place], left) = (reply, left - 1)
+                guard left == 0 else { return }
+                guard !client.isClosed else { return complete(request) { _ in } }
+                if replies.contains([]) {
+                    hold(request, "\(endpoint) does not answer")
+                } else {
+                    next(replies)
+                }
+            }
+            send(question, to: map.index(of: endpoint))
         }
-        send(question, to: map.index(of: endpoint))
     }
 
     /// The user may not run the command, the node has renamed it, or the login has failed.
