@@ -194,7 +194,9 @@ private final class Failures {
     @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 400) as ClosedRange<UInt64>)
     func everyShardWithACopyServesAgain(seed: UInt64) throws { try Failures(seed: seed).run() }
 
-    @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 1000) as ClosedRange<UInt64>)
+    /// Seed 64 isolates a replica just after FAIL, and 89 leaves two replicas of which one is fuller.
+    @Test(
+        arguments: unsafe getenv("CORONET_LONG") == nil ? Array<UInt64>(1...14) + [64, 89] : Array(1...1000))
     func aWorkingPrimaryKeepsItsWritesAndEveryOutageEnds(seed: UInt64) throws {
         try ShardUnderWrites(seed: seed).run()
     }
