@@ -1,5 +1,6 @@
 """Connects to a cluster through any of its nodes, and stays with that cluster."""
 
+import random
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -9,6 +10,7 @@ from redis.cluster import PRIMARY, ClusterNode
 from redis.connection import parse_url
 from redis.exceptions import SlotNotCoveredError
 
+from . import older_clients
 from .recovery import CACHE_ERRORS, logger
 
 Address = tuple[str, int]
@@ -38,6 +40,17 @@ def node_of(client: Any, key: str) -> Any:
         return None
 
 
+def next_primary(client: Any, asked: set[str]) -> Any:
+    """A primary for a command without keys, if possible one whose name is not yet in `asked`. Adds its name.
+
+    Given a flag such as RANDOM in place of a node, redis-py 7.1 to 8.1 still demand a key of any command that Redis does not have.
+    """
+    primaries = client.get_primaries()
+    node = random.choice([node for node in primaries if node.name not in asked] or primaries)
+    asked.add(node.name)
+    return node
+
+
 class _Cluster(redis.RedisCluster):
     """redis-py knows only the nodes that have slots, but a new primary gets keys and leases before it owns their slot."""
 
@@ -45,6 +58,8 @@ class _Cluster(redis.RedisCluster):
         self._newcomers: dict[str, Any] = {}
         self._uses_tls = options["url"].startswith("rediss:") or bool(options.get("ssl"))
         super().__init__(**options)
+        older_clients.guard_metrics(self)
+        older_clients.keep_failed_nodes(self.nodes_manager)
 
     def get_node(self, host: str | None = None, port: int | None = None, node_name: str | None = None) -> Any:
         """redis-py calls this with the address in an ASK reply, and fails on None."""
@@ -61,6 +76,7 @@ class _Cluster(redis.RedisCluster):
         """A pipeline follows redirections by itself. Commands on keys of several slots use one too."""
         pipeline = super().pipeline(*arguments, **options)  # type: ignore[no-untyped-call]
         pipeline.get_node = self.get_node
+        older_clients.guard_metrics(pipeline)
         return pipeline
 
     def flushdb(self, *arguments: Any, **options: Any) -> Any:
@@ -103,6 +119,7 @@ class _Membership:
         self._nodes: dict[bytes, Address] = {}
 
     def check(self, connection: Any) -> None:
+        older_clients.recognize_redirections(connection)
         nodes, known = self._listed(connection), self._nodes
         if nodes and known and known.keys().isdisjoint(nodes):
             others = set(known.values()) - {(connection.host, connection.port)}

@@ -111,9 +111,10 @@ class Server:
         if not soft and len(tags) > 1 and tags[-1].upper() == "SOFT":
             self.invalidate(tags[-1:], soft=False)
             return self.invalidate(tags[:-1], soft=False)
-        target = {"target_nodes": redis.RedisCluster.RANDOM} if self.is_cluster else {}
+        asked: set[str] = set()
         for attempt in range(1, INVALIDATION_ATTEMPTS + 1):
             try:
+                target = {"target_nodes": clusters.next_primary(self.client, asked)} if self.is_cluster else {}
                 self.client.execute_command("TAG.INVALIDATE", *tags, *(["SOFT"] if soft else []), **target)
                 return
             except CACHE_ERRORS as error:

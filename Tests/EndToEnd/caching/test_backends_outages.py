@@ -11,7 +11,7 @@ import uuid
 from pathlib import Path
 
 import pytest
-from redis import RedisError
+from redis import VERSION, RedisError
 from redis.connection import AbstractConnection
 
 from support.cluster import Cluster
@@ -73,7 +73,8 @@ def test_a_hung_cache_costs_one_time_out_and_is_used_again_without_leases_left(p
         time_outs.clear()
         assert [cache.get_or_set(key, key.upper, ttl=600) for key in keys] == [key.upper() for key in keys]
         assert asyncio.run(cache.aget_or_set("other", lambda: "row", ttl=600)) == "row"
-        assert len(time_outs) == 1
+        # Before 8.2, redis-py asks each node for the topology inside the call that has failed.
+        assert len(time_outs) == 1 + (len(nodes) if kind == "cluster" and VERSION < (8, 2) else 0)
     # The first key's lease is granted only now, to nobody.
     for key in keys:
         wait_for(lambda key=key: is_cached(cache, key))
@@ -120,6 +121,43 @@ def test_a_cluster_is_reached_through_any_listed_node(package, cluster):
     assert backend.get("session") == 1
 
 
+def test_tags_are_invalidated_on_every_shard_and_after_a_failover(package, cluster):
+    nodes = form(cluster, 3, 2)
+    options = {"cluster": True, "socket_connect_timeout": 60, "socket_timeout": 60}
+
+    def check(cache, keys):
+        assert [cache.get_or_set(key, lambda: "row", ttl=600, tags="tag") for key in keys] == ["row"] * len(keys)
+        cache.invalidate_tags("tag")
+        assert [cache.get_or_set(key, lambda: "new", ttl=0) for key in keys] == ["new"] * len(keys)
+
+    # Each asks a random node, so some will ask the one that is gone.
+    caches = [package.Cache(url(nodes[0]), **options) for _ in range(6)]
+    for cache in caches:
+        check(cache, [FIRST, SECOND])
+    nodes[0].kill()
+    nodes[2].run("CLUSTER", "FAILOVER", "TAKEOVER")
+    wait_for(lambda: all({shard[2][1] for shard in node.run("CLUSTER", "SLOTS")} == {nodes[1].port, nodes[2].port} for node in nodes[1:]))
+    assert caches[0].get_or_set(FIRST + "absent", lambda: "loaded", ttl=600) == "loaded"
+    assert not caches[1].delete(FIRST + "other")
+    for cache in caches:
+        check(cache, [SECOND])
+
+
+def test_a_client_still_knows_the_nodes_after_all_were_down(package, cluster):
+    [node] = form(cluster, 1, 1)
+    options = {"cluster": True, "socket_connect_timeout": 60, "socket_timeout": 60}
+    backend = importlib.import_module("coronet_cache.django").CoronetCache(url(node), {"OPTIONS": options})
+    backend.set("key", "row")
+    node.kill()
+    assert backend.get_or_set("key", "loaded") == "loaded"
+    with Cluster() as rebuilt:
+        rebuilt.add(port=node.port)
+        rebuilt.form(primaries=1)
+        backend.set("key", "row")
+        backend.clear()
+        assert not backend.has_key("key")
+
+
 def test_another_cluster_at_a_known_address_is_used_only_once_the_own_one_is_gone(package, cluster):
     primary, replica = form(cluster, 2, 1)
     wait_for(lambda: len(primary.run("CLUSTER", "SLOTS")[0]) == len(replica.run("CLUSTER", "SLOTS")[0]) == 4)
@@ -129,8 +167,10 @@ def test_another_cluster_at_a_known_address_is_used_only_once_the_own_one_is_gon
     with Cluster() as other:
         stranger = other.add(port=replica.port)
         other.form(primaries=1)
-        # redis-py asks the known nodes in random order, and the one that failed last at the end.
-        cache._server.client.nodes_manager.initialize(last_failed_node_name=primary.endpoint)
+        # The stranger is to be asked first. redis-py 8 shuffles the nodes, except for the one that failed last.
+        manager = cache._server.client.nodes_manager
+        manager.startup_nodes = {node.endpoint: manager.startup_nodes[node.endpoint] for node in (replica, primary)}
+        manager.initialize(**{"last_failed_node_name": primary.endpoint} if VERSION >= (8,) else {})
         assert is_cached(cache, "ours")
         assert (primary.run("EXISTS", "ours"), stranger.run("DBSIZE")) == (1, 0)
     primary.kill()
@@ -191,7 +231,7 @@ def test_the_requests_on_a_cluster_do_not_share_djangos_limit_of_connections(pac
     client = first._cache.get_client()
     pool = client.get_redis_connection(client.get_default_node()).connection_pool
     with contextlib.ExitStack() as stack:
-        stack.callback(pool.release, pool.get_connection())
+        stack.callback(pool.release, pool.get_connection(*["GET"] if VERSION < (5, 3) else []))
         assert second.get("key") == "row"
 
 
