@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [sanitize, races, fuzz, timed, sizes, chaos, clusters, copies, fleet, hosts, long, pauses, perf, budgets, package]
+        suite: [sanitize, races, fuzz, timed, sizes, chaos, clusters, copies, fleet, hosts, long, versions, pauses, perf, budgets, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
@@ -29,6 +29,11 @@ jobs:
       - uses: ./.github/actions/build-cache
       - if: matrix.suite == 'budgets'
         run: tuning/setup perf
+      - if: matrix.suite == 'versions'
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: Tests/run ${{ matrix.suite }}
       - if: failure()
         uses: actions/upload-artifact@v7

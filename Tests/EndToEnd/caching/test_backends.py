@@ -33,7 +33,9 @@ def django(tmp_path_factory):
     subprocess.run([sys.executable, "-m", "flit_core.wheel", "--outdir", folder, source], check=True, timeout=120)
     install = [sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-deps", "--target", folder / "site"]
     subprocess.run([*install, *folder.glob("*.whl")], check=True, timeout=120)
-    return [sys.executable, CLIENTS / "django_app.py"], {"PYTHONPATH": str(folder / "site")}
+    # Tests/Versions/run chooses redis-py and Django by PYTHONPATH.
+    path = os.pathsep.join(filter(None, [str(folder / "site"), os.environ.get("PYTHONPATH")]))
+    return [sys.executable, CLIENTS / "django_app.py"], {"PYTHONPATH": path}
 
 
 @pytest.fixture(scope="session")

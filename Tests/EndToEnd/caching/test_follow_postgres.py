@@ -117,10 +117,11 @@ def test_the_printed_sql_sets_the_database_up_and_a_commit_must_be_visible(start
         fix("wal_level = logical", "reader REPLICATION", "barriers REPLICA IDENTITY", "products REPLICA IDENTITY", "CREATE PUBLICATION")
         postgres.stop()
         postgres.start()
-        for mistake, remedy in [
-            ("SET (publish = 'insert')", "SET (publish ="), ("DROP TABLE products", "ADD TABLE products"),
-            ("SET TABLE barriers, products WHERE (id > 1)", "DROP TABLE products"), ("SET TABLE barriers, products (id)", "DROP TABLE"),
-        ]:
+        mistakes = [("SET (publish = 'insert')", "SET (publish ="), ("DROP TABLE products", "ADD TABLE products")]
+        if int(shop.run("SHOW server_version_num")[0][0]) >= 150000:
+            mistakes += [
+                ("SET TABLE barriers, products WHERE (id > 1)", "DROP TABLE products"), ("SET TABLE barriers, products (id)", "DROP TABLE")]
+        for mistake, remedy in mistakes:
             shop.run(f"ALTER PUBLICATION coronet {mistake}")
             fix(remedy)
         assert "no column 'colour'" in follower.run_once("--key", "products=p:{colour}").stderr

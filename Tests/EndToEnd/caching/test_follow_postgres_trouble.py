@@ -248,7 +248,9 @@ def test_postgres_shuts_down_while_the_follower_waits(start, version, how):
         shop = Shop(primary)
         with Postgres(standby_of=primary) as standby, shop.follower(cache, options=["--standby", standby.url()]) as follower:
             standby.run("SELECT pg_wal_replay_pause()")
-            wait_for(lambda: standby.run("SELECT pg_get_wal_replay_pause_state()") == [["paused"]])
+            # PostgreSQL 13 has no such state: it pauses before the next record.
+            if int(standby.run("SHOW server_version_num")[0][0]) >= 140000:
+                wait_for(lambda: standby.run("SELECT pg_get_wal_replay_pause_state()") == [["paused"]])
             shop.run("UPDATE products SET cents = 1")
             follower.wait_for_log("waiting for a standby")
             ask(cache, "SET", "product:1", "old")

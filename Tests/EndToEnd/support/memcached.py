@@ -9,12 +9,12 @@ from .server import Server
 
 
 class Reference(Server):
-    """Debian's memcached."""
+    """The memcached on the PATH."""
 
     greeting = b"version\r\n"
 
     def __init__(self):
-        super().__init__(binary="/usr/bin/memcached")
+        super().__init__(binary="memcached")
         self.memcached = self.address
 
     def arguments(self):

@@ -15,6 +15,7 @@ from . import peers
 from .metrics import Port
 from .ports import free_port
 from .server import Server, directories
+from .settings import POSTGRES_BIN
 from .waiting import wait_for
 
 # PostgreSQL refuses to run as root.
@@ -22,6 +23,7 @@ OWNER = "postgres" if os.geteuid() == 0 else None
 SETTINGS = {
     "wal_level": "logical", "fsync": "off", "shared_buffers": "16MB", "autovacuum": "off", "listen_addresses": "127.0.0.1",
     "unix_socket_directories": "", "max_replication_slots": 64, "dynamic_shared_memory_type": "mmap",
+    "password_encryption": "scram-sha-256",
 }
 
 
@@ -31,6 +33,8 @@ VERSIONS = ["debian", "18"]
 
 def programs(version: str) -> Path:
     if version == "debian":
+        if POSTGRES_BIN:
+            return Path(POSTGRES_BIN)
         installed = sorted(Path("/usr/lib/postgresql").glob("*/bin/initdb"))
         if not installed:
             pytest.fail("PostgreSQL is not installed: run tuning/setup tests", pytrace=False)

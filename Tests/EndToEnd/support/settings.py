@@ -55,6 +55,8 @@ REDIS8 = os.environ.get("REDIS8_SERVER") or str(PEERS / "redis-server-8.8.0/bin/
 VALKEY = os.environ.get("VALKEY_SERVER") or shutil.which("valkey-server") or str(PEERS / "valkey-server-9.1.0/bin/valkey-server")
 # PostgreSQL does not run as root, so it cannot live in root's home.
 POSTGRES18 = str((Path("/var/cache/coronet") if os.geteuid() == 0 else PEERS) / "postgresql-18/bin/postgres")
+# A folder with PostgreSQL's programs, which then take the place of Debian's.
+POSTGRES_BIN = os.environ.get("POSTGRES_BIN")
 # CORONET_PEERS=1 fails the tests that miss one of these, instead of skipping them.
 NEEDS_PEERS = os.environ.get("CORONET_PEERS", "") == "1"
 # The Redis that replies are compared with: Redis 8 where it is installed, unless CORONET_ORACLE=7. See oracle.py.

@@ -22,7 +22,6 @@ from django.conf import settings
 from django.core.cache import CacheHandler
 from django.core.cache.backends.redis import RedisSerializer
 from redis.backoff import NoBackoff
-from redis.cache import CacheConfig
 from redis.retry import Retry
 
 from support.waiting import wait_for
@@ -93,7 +92,7 @@ SETTINGS: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {
     "login": ({"username": "shop", "password": "secret", "client_name": "shop", "health_check_interval": 600}, {}),
     "credential_provider": ({"credential_provider": redis.UsernamePasswordCredentialProvider("shop", "secret")}, {}),
     "resp2": ({"protocol": 2, "parser_class": "redis._parsers._RESP2Parser"}, {}),
-    "client_side_cache": ({"protocol": 3, "cache_config": CacheConfig()}, {}),
+    **({"client_side_cache": ({"protocol": 3, "cache_config": redis.cache.CacheConfig()}, {})} if redis.VERSION >= (5, 1) else {}),
     "classes_that_are_none": ({"serializer": None, "pool_class": None, "parser_class": None, "max_connections": None}, {}),
     "serializer_by_name": ({"serializer": "__main__.Text"}, {}),
     "serializer_object": ({"serializer": RedisSerializer(protocol=2)}, {}),
@@ -201,8 +200,10 @@ class Options(unittest.TestCase):
             cache = CacheHandler({"default": {"BACKEND": backend, "LOCATION": URL, "OPTIONS": options}})["default"]
             connection = cache._cache.get_client().connection_pool.make_connection()
             return connection.socket_connect_timeout, connection.socket_timeout
+        # The backend has the default of redis-py 8 with every version.
+        default = {"socket_timeout": 5} if redis.VERSION < (8,) else {}
         for options in ({}, {"socket_timeout": 30}, {"socket_timeout": None}, {"socket_connect_timeout": 30}):
-            self.assertEqual(time_outs(OURS, options), time_outs(STOCK, options))
+            self.assertEqual(time_outs(OURS, options), time_outs(STOCK, default | options))
 
     def test_a_limit_of_connections_is_not_shared_between_requests(self) -> None:
         ADMIN.set(":1:hit", 7)
@@ -253,7 +254,8 @@ class Options(unittest.TestCase):
     def test_a_read_that_the_client_repeats_does_not_wait_for_its_own_lease(self) -> None:
         for options, error in [
             ({"retry_on_timeout": True}, redis.TimeoutError), ({"retry_on_error": [redis.ConnectionError]}, redis.ConnectionError),
-            ({"retry": Retry(NoBackoff(), 2)}, redis.ConnectionError),
+            # In redis-py 5, `retry` alone repeats no command.
+            *([({"retry": Retry(NoBackoff(), 2)}, redis.ConnectionError)] if redis.VERSION >= (6,) else []),
         ]:
             for backend in (STOCK, OURS):
                 errors = [error("made to fail")]
