@@ -6,8 +6,11 @@ import pytest
 
 from support import peers
 from support.cluster import admin
-from support.importing import AT_ONCE, endpoint, event, following, run, run_import
+from support.importing import AT_ONCE, endpoint, event, following, is_in_import_mode, run, run_import
 from support.replication import under_load
+from support.waiting import wait_for
+
+DEADLINE = 4_000_000_000_000
 
 
 @pytest.fixture
@@ -102,3 +105,32 @@ def test_a_copy_that_names_its_own_database_is_followed(start):
         run(source, "SET a 1", "COPY a b DB 0", "INCR a", "COPY a c REPLACE db 0")
         tool.finish()
     assert run(target, "MGET a b c") == [(b"2", b"1", b"2")]
+
+
+def test_the_target_leaves_import_mode_when_another_application_begins_to_use_it(start):
+    source, target = start(AT_ONCE), start()
+    run(source, f"SET session 1 PXAT {DEADLINE}")
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        run(target, "SELECT 1", "SET neighbour 1")
+        wait_for(lambda: "Copying again" in tool.output and not is_in_import_mode(target), "the target stays in import mode")
+        tool.finish()
+    assert tool.events("postponing")
+    assert run(target, "PEXPIRETIME session") == [DEADLINE] and keys(target, 1) == [b"neighbour"]
+
+
+def test_imports_into_two_databases_end_one_after_the_other(start):
+    """The source is empty at first, so neither import can tell from the target's keys that it is not alone."""
+    source, target = start(AT_ONCE, binary=peers.redis8()), start()
+    with (following(target, source, "--database", 0) as first,
+          following(target, source, "--database", 1, "--target-database", 1) as second):
+        first.wait_until_caught_up()
+        second.wait_until_caught_up()
+        assert not is_in_import_mode(target)
+        run(source, f"SET page 1 PXAT {DEADLINE}", "SELECT 1", f"SET session 1 PXAT {DEADLINE}")
+        second.wait_until(lambda: keys(target, 1))
+        first.finish()
+        assert run(target, "SELECT 1", "PEXPIRETIME session")[1] > DEADLINE
+        second.finish()
+    assert "Copying again" not in first.output + second.output
+    assert run(target, "PEXPIRETIME page", "SELECT 1", "PEXPIRETIME session") == [DEADLINE, b"OK", DEADLINE]

@@ -8,7 +8,7 @@ import pytest
 from support import peers
 from support.digest import assert_same, digest
 from support.freezing import frozen
-from support.importing import AT_ONCE, BINARIES, following, run, run_import
+from support.importing import AT_ONCE, BINARIES, DELAY_MILLIS, calls, following, run, run_import
 from support.points import condition
 from support.replication import ask
 from support.waiting import wait_for
@@ -34,8 +34,8 @@ def pair(start, kind, directives=()):
     return source, start(directives, binary=BINARIES[kind](), cores=2)
 
 
-def mode(valkey):
-    return run(valkey, "CONFIG GET import-mode")[0][1]
+def mode(server):
+    return run(server, "CONFIG GET import-mode")[0][1]
 
 
 @pytest.mark.parametrize("kind", TARGETS)
@@ -76,10 +76,8 @@ def test_the_target_is_held_during_the_import_and_has_the_true_deadlines_after_i
     with following(target, source) as tool:
         tool.wait_until_caught_up()
         key, (field, _) = run(target, *DEADLINES)
-        if kind == "redis8":
+        if kind != "coronet":
             assert min(key, field) > DEADLINE + CENTURY_MILLIS
-        elif kind == "valkey":
-            assert mode(target) == b"yes"
         else:
             wait_for(lambda: "level=1" in condition(target, "import_mode"), "INFO health does not show the mode", seconds=5)
         if ending == "finish":
@@ -91,14 +89,24 @@ def test_the_target_is_held_during_the_import_and_has_the_true_deadlines_after_i
     assert kind == "redis8" or "not in import mode" in ask(target, "CLIENT", "IMPORT-SOURCE", "ON")
 
 
-def test_deadlines_that_are_centuries_away_on_the_source_reach_redis_as_they_are(start):
+def test_distant_deadlines_reach_redis_as_they_are_unless_they_look_postponed(start):
     source, target = pair(start, "redis8")
-    deadlines = [DEADLINE + centuries * CENTURY_MILLIS for centuries in (1, 3, 9, 15, 30, 80)]
-    run(source, *(f"SET key{each} 1 PXAT {each}" for each in [*deadlines, 2**63 - 1]))
-    run(source, *(f"HSETEX hash PXAT {each} FIELDS 1 {each} 1" for each in deadlines[:4]))
-    with following(target, source) as tool:
+    kept = [DEADLINE + CENTURY_MILLIS, DELAY_MILLIS - 1, 2 * DELAY_MILLIS, 2**63 - 1]
+    changed = [DELAY_MILLIS, DELAY_MILLIS + DEADLINE, 2 * DELAY_MILLIS - 1]
+
+    def write(name):
+        run(source, *(f"SET {name}{each} 1 PXAT {each}" for each in kept + changed))
+        run(source, *(f"HSETEX {name} PXAT {each} FIELDS 1 {each} 1" for each in kept[:2] + changed))
+
+    write("copied")
+    with following(target, source, "--verify", "all") as tool:
         tool.wait_until_caught_up()
+        write("followed")
         tool.finish()
+    assert "3084" in "".join(line for line in tool.lines if "year" in line)
+    for name in ("copied", "followed"):
+        for each in changed:
+            run(source, f"PEXPIREAT {name}{each} {DELAY_MILLIS - 1}", f"HPEXPIREAT {name} {DELAY_MILLIS - 1} FIELDS 1 {each}")
     assert_same(digest(source), digest(target))
 
 
@@ -116,17 +124,26 @@ def test_an_import_that_is_aborted_sets_the_deadlines_right(start, signals):
     assert run(target, *DEADLINES) == [DEADLINE, (DEADLINE, -1)]
 
 
-@pytest.mark.parametrize("kind", [pytest.param("coronet", marks=pytest.mark.long), "valkey"])
-def test_the_mode_ends_when_the_import_is_killed(start, kind):
-    def is_on():
-        return mode(target) == b"yes" if kind == "valkey" else condition(target, "import_mode")
-
-    source, target = pair(start, kind)
+@pytest.mark.long
+def test_the_mode_ends_when_the_import_is_killed(start):
+    source, target = pair(start, "coronet")
     with following(target, source) as tool:
         tool.wait_until_caught_up()
-        wait_for(is_on, "the import does not set the mode", seconds=5)
+        wait_for(lambda: condition(target, "import_mode"), "the import does not set the mode", seconds=5)
         tool.process.kill()
-        wait_for(lambda: not is_on(), "the mode stays", seconds=60)
+        wait_for(lambda: not condition(target, "import_mode"), "the mode stays", seconds=60)
+
+
+def test_no_setting_of_valkey_is_changed(start):
+    """CONFIG REWRITE, or a kill of the import, would make the change last."""
+    source, target = pair(start, "valkey")
+    run(source, *TIMED)
+    with following(target, source) as tool:
+        tool.wait_until_caught_up()
+        assert mode(target) == b"no"
+        tool.finish()
+    assert calls(source, "config|set") == calls(target, "config|set") == 0
+    assert run(target, *DEADLINES) == [DEADLINE, (DEADLINE, -1)]
 
 
 @pytest.mark.long

@@ -75,3 +75,22 @@ def test_a_library_that_was_loaded_in_a_gap_of_the_stream_is_copied(start):
         tool.finish()
     assert "Copying again" in tool.output
     assert_same(digest(source), digest(target))
+
+
+def test_it_goes_on_with_a_replica_that_was_promoted_before_the_primary_stopped(start):
+    """SENTINEL FAILOVER leaves two primaries for some seconds, and Sentinel stays subscribed to both."""
+    (primary, replica), target = with_replica(start, "redis7"), start()
+    run(primary, "SET early 1")
+    with following(target, primary, "--timeout", 30) as tool, primary.connect() as first, replica.connect() as second:
+        for sentinel in (first, second):
+            sentinel.ask("SUBSCRIBE", "__sentinel__:hello")
+        tool.wait_until_caught_up()
+        run(replica, "REPLICAOF NO ONE", "CLIENT KILL TYPE normal")
+        tool.wait_until(lambda: f"port={replica.port}," not in (link := primary.info("replication").get("slave0", ""))
+                        and "state=online" in link)
+        run(primary, "PUBLISH __sentinel__:hello greeting")
+        primary.stop()
+        run(replica, "SET late 2")
+        tool.wait_until(lambda: run(target, "GET late") == [b"2"])
+        tool.finish()
+    assert run(target, "MGET early late") == [(b"1", b"2")]

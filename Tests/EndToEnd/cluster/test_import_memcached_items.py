@@ -5,6 +5,7 @@ import pytest
 from support.cluster import admin
 from support.importing import endpoint, event, run
 from support.memcached import Reference, converse, packet, say
+from support.relay import Relay
 from support.replication import ask
 from support.resp import Connection
 
@@ -70,3 +71,22 @@ def test_a_key_with_spaces_is_copied_or_counted_if_mg_cannot_name_it(start, pool
     done = event(import_from(pool, target, "--verify", "all"), "done")
     assert ask(target, "MGET", *keys) == [b"value", b"value", None]
     assert done["unreadable"] == 1 and "left out" in done["message"]
+
+
+class ConfirmingRelay(Relay):
+    """Makes an older memcached answer as 1.6.43 does, with a line `OK` before a listing."""
+
+    def note_request(self, client, data):
+        if b"lru_crawler metadump" in data:
+            client.sendall(b"OK\r\n")
+
+
+@pytest.mark.parametrize("count", [0, 3])
+def test_a_listing_may_begin_with_ok(start, count):
+    target = start()
+    with Reference() as source, ConfirmingRelay(source) as relay:
+        for number in range(count):
+            assert say(source, f"set page{number} 0 0 1", "x") == ["STORED"]
+        version = [int(part) for part in say(source, "version")[0].split()[1].split(".")]
+        import_from([source if version >= [1, 6, 43] else relay], target)
+    assert run(target, "DBSIZE") == [count]

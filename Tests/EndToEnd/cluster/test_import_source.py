@@ -7,7 +7,9 @@ import pytest
 
 from support import settings
 from support.digest import assert_same, digest
+from support.import_sides import Sharded
 from support.importing import AT_ONCE, BINARIES, following, run, run_import
+from support.relay import Relay
 from support.replication import ask, follow, syncs, wait_for_link
 from support.routing import Client
 from support.sentinel import SentinelServer
@@ -107,3 +109,38 @@ def test_a_small_result_of_a_large_key_does_not_make_the_source_send_that_key(st
             seen = monitor.read_until(b'"ECHO" "end"\r\n')
     assert b'"DUMP" "large"' not in seen
     assert_same(digest(source), digest(target))
+
+
+def test_valkey_moves_a_slot_of_the_primary_that_it_reads(start):
+    """Valkey's CLUSTER SETSLOT waits for the replicas. The time-out is long, so only one that never answers makes it fail."""
+    target = start()
+    with Sharded(BINARIES["valkey"](), 1, {}) as source, following(target, source.primary) as tool:
+        tool.wait_until_caught_up()
+        giver, taker = source.primaries
+        source.replica.stop()
+        tool.wait_until(lambda: f"port={source.replica.port}," not in (link := giver.info("replication").get("slave0", ""))
+                        and "state=online" in link)
+        number = min(giver.myself().slots)
+        steps = [(taker, "IMPORTING", giver), (giver, "MIGRATING", taker), (taker, "NODE", taker), (giver, "NODE", taker)]
+        for node, state, peer in steps:
+            run(node, f"CLUSTER SETSLOT {number} {state} {peer.id} TIMEOUT 20000")
+        tool.finish()
+
+
+class CountingRelay(Relay):
+    """Counts the receives that bring DUMP commands. Each round trip has at least one."""
+
+    batches = 0
+
+    def note_request(self, _client, data):
+        self.batches += b"DUMP" in data
+
+
+@pytest.mark.parametrize("denied", ["-psync -sync", "-psync -sync -memory"])
+def test_a_scan_asks_for_small_values_by_the_hundred(start, denied):
+    source, target = start(binary=settings.REDIS), start()
+    run(source, "DEBUG POPULATE 10000 session 100", f"ACL SETUSER default {denied}")
+    with CountingRelay(source) as relay:
+        run_import(target, relay)
+    assert run(target, "DBSIZE") == [10_000]
+    assert 0 < relay.batches <= 100

@@ -2,6 +2,8 @@
 
 import contextlib
 import json
+import re
+import shlex
 import signal
 import threading
 
@@ -12,6 +14,8 @@ from .routing import Client
 from .waiting import wait_for
 
 AT_ONCE = {"repl-diskless-sync-delay": 0}
+# How much later a postponed deadline is.
+DELAY_MILLIS = 2**45
 BINARIES = {"redis7": lambda: settings.REDIS, "redis8": peers.redis8, "valkey": peers.valkey9, "coronet": lambda: settings.CORONET}
 
 
@@ -40,6 +44,20 @@ def event(output, name):
     return found[0]
 
 
+def advised(text):
+    """The arguments for `admin` of the last `restore-ttls` command in plain or JSON output; None if there is none."""
+    found = re.findall(r'coronet cluster (restore-ttls [^"\\\n]+)', text)
+    return shlex.split(found[-1]) if found else None
+
+
+def calls(server, command):
+    return int(re.match(r"calls=(\d+)", server.info("commandstats").get(f"cmdstat_{command}", "calls=0"))[1])
+
+
+def is_in_import_mode(server):
+    return "condition_import_mode" in server.info("health")
+
+
 class Following:
     def __init__(self, process):
         self.process, self.lines = process, []
@@ -49,6 +67,11 @@ class Following:
     @property
     def output(self):
         return "".join(self.lines)
+
+    @property
+    def last_message(self):
+        """The plain text after the last event."""
+        return self.output.rpartition("}\n")[2]
 
     def events(self, name):
         return [each for line in self.lines[:] if line.startswith("{") and (each := json.loads(line))["event"] == name]

@@ -5,8 +5,8 @@ import select
 import socket
 import threading
 
-# How an RDB begins.
-SNAPSHOT = b"REDIS00"
+# An AUX field at the beginning of every RDB, also in Valkey's format.
+SNAPSHOT = b"redis-bits"
 
 
 class Relay:
@@ -16,6 +16,7 @@ class Relay:
         self.server, self.budget, self.idle_seconds = server, budget, idle_seconds
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
+        self.address = "127.0.0.1", self.port
         self.idle_closes = 0
 
     def __enter__(self):
@@ -29,6 +30,9 @@ class Relay:
 
     def release(self):
         self.budget = 1 << 60
+
+    def note_request(self, client, data):
+        """A subclass sees here what a client sends, before the server does."""
 
     def _accept(self):
         with contextlib.suppress(OSError):
@@ -46,6 +50,8 @@ class Relay:
                 for source in ready:
                     if not (data := source.recv(1 << 18)):
                         return
+                    if source is near:
+                        self.note_request(near, data)
                     self.budget -= len(data) if source is far else 0
                     (near if source is far else far).sendall(data)
 
