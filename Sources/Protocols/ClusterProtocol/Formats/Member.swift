@@ -110,8 +110,6 @@ final class Member {
     var canTakeOver = false
     /// A replica whose primary has failed, and whose copy is missing or too old for an election.
     var cannotStand = false
-    /// A replica whose request for votes looks the same after FORCE as in an automatic failover.
-    var hidesForce = false
     /// Set from when a primary stops in order until it serves again.
     var savedWrites: SavedWrites?
     /// What a replica has last said that it holds.

@@ -27,7 +27,7 @@ package struct SlotOutage: Equatable, Sendable {
     /// The addresses of the primary, and of its replica with the most data. Empty if the cause has none.
     package var primary = ""
     package var replica = ""
-    /// Voters would refuse that replica after FORCE.
+    /// FORCE would not help: Redis lets it expire while it backs off from a refused election, and Valkey asks as it does without it.
     package var needsTakeover = false
 }
 
@@ -79,6 +79,6 @@ extension ClusterMachine {
         }
         return SlotOutage(
             cause: cause, primary: text(head), replica: text(best),
-            needsTakeover: best.hidesForce && isWithheld(best, under: head))
+            needsTakeover: best !== myself && !best.isCoronet && isWithheld(best, under: head))
     }
 }

@@ -90,7 +90,7 @@ extension ClusterMachine {
         (sender.isCoronet, sender.hasLostData) = (message.isCoronet, message.hasLostData)
         if (sender.offset == 0) != (message.offset == 0) { viewVersion += 1 }
         (sender.offset, sender.canTakeOver) = (message.offset, message.canTakeOver)
-        (sender.cannotStand, sender.hidesForce) = (message.cannotStand, message.flags.has(.hasFailedPrimary))
+        sender.cannotStand = message.cannotStand
         learnRestartState(of: sender, message)
         learnStop(of: sender, message)
         if sender.id == myself.primaryID { setDiscardsStrayKeys(message.discardsStrayKeys) }

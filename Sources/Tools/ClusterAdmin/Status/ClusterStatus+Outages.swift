@@ -15,6 +15,16 @@ extension ClusterStatus {
         let shard = "the shard of \(primary.member.address) (\(counted(primary.member.slotCount, "slot")))"
         let replicas = entries.filter { $0.member.primaryID == primary.member.id }
         if primary.isDead { return outage(of: shard, without: primary.member.address, replicas) }
+        let loading = "the primary \(primary.member.address) is loading saved writes"
+        if entries.contains(where: { $0.state?.outageCause?.hasPrefix(loading) == true }),
+            let best = Self.fullest(of: replicas)
+        {
+            let option = best.state.isCoronet ? "FORCE" : "TAKEOVER"
+            return Outage(
+                text:
+                    "\(shard) is not served while \(loading) that its replicas lack; wait for it, or send CLUSTER FAILOVER \(option) to one: \(HealthCondition.forcedFailoverRisk)",
+                commands: [(best.node, ["CLUSTER", "FAILOVER", option])])
+        }
         // Only the primary itself knows why it answers and does not serve. Causes in other shards have their own lines.
         guard let state = primary.state, let cause = state.outageCause, cause.hasPrefix("it ") else {
             return nil
@@ -57,9 +67,9 @@ extension ClusterStatus {
         }
         let (voters, best) = (entries.filter { !$0.member.slots.isEmpty }, Self.fullest(of: replicas))
         let hasMajority = 2 * voters.count { !$0.isDead } > voters.count
-        // Voters cannot tell FORCE from an automatic failover of Valkey 9.1, so they would go on withholding their votes.
+        // Redis and Valkey get no votes by FORCE once those have been withheld.
         let isRefused =
-            best?.state.isValkey == true
+            best?.state.isCoronet == false
             && voters.contains {
                 $0.state?.info[HealthFinding.fieldPrefix + HealthCondition.failoverWithheld.rawValue] != nil
             }
@@ -124,7 +134,7 @@ extension ClusterStatus {
 }
 
 extension NodeState {
-    fileprivate var isValkey: Bool { info["valkey_version"] != nil && info["coronet_version"] == nil }
+    fileprivate var isCoronet: Bool { info["coronet_version"] != nil }
 
     /// The first cause of unserved slots that its INFO health names, which is that of its own shard if that has one.
     fileprivate var outageCause: String? {
