@@ -164,7 +164,10 @@ def interrupt(kinds, phase, faults, chance, shapes=(Standalone,)):
 
 
 @pytest.mark.parametrize(("target", "phase", "faults"), [
-    ("valkey", "copy", ["SIGKILL"]), ("redis8", "follow", ["full target", "SIGHUP"]), ("redis8", "restore", ["dead source", "SIGKILL"])])
+    ("redis8", "restore", ["dead source", "SIGKILL"]),
+    pytest.param("redis8", "finish", ["dead source"], marks=pytest.mark.long),
+    pytest.param("redis8", "follow", ["full target", "SIGHUP"], marks=pytest.mark.long),
+    pytest.param("valkey", "copy", ["SIGKILL"], marks=pytest.mark.long)])
 def test_chosen_faults_leave_true_deadlines(target, phase, faults):
     interrupt(("coronet", target), phase, faults, random.Random(phase))
 
