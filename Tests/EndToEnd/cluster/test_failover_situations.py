@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from support import faulty_disk, settings
+from support.advice import REPLICA_KINDS, follow_advice
 from support.network import Network
 from support.points import wait_for_condition
 from support.situations import ClusterShard, SentinelShard
@@ -48,7 +49,8 @@ def namespaces():
 
 def set_timeout(shard, millis):
     for node in shard.cluster.live:
-        node.run("CONFIG", "SET", "cluster-saved-writes-timeout", millis)
+        if node.binary == settings.CORONET:
+            node.run("CONFIG", "SET", "cluster-saved-writes-timeout", millis)
 
 
 def seconds_until_it_serves(binary, folder, mode, state, loss):
@@ -87,6 +89,22 @@ def test_coronet_serves_again_wherever_redis_does(folder, mode, state, loss):
             seconds_until_it_serves(settings.CORONET, folder / "coronet", mode, state, loss)
         finally:
             redis.result()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", REPLICA_KINDS)
+@rows(EXCEPTIONS)
+def test_the_command_that_check_prints_ends_the_wait(folder, mode, state, loss, kind):
+    with SHARDS[mode](settings.CORONET, folder, state, REPLICA_KINDS[kind]()) as shard:
+        set_timeout(shard, -1)
+        shard.lose_primary(loss)
+        for node in shard.voters:
+            wait_for_condition(node, "failover_withheld")
+        if shard.replica.is_redis:
+            # An operator comes after the replica's own attempt, which delays its next one.
+            shard.replica.wait_for_log("Starting a failover election")
+        follow_advice(shard.voters[0], [shard.replica], "saved writes")
+        shard.wait_until_it_serves()
 
 
 @pytest.mark.long

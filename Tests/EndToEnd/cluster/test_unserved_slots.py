@@ -3,9 +3,10 @@
 import pytest
 
 from support import peers, settings
+from support.advice import advised_commands, follow_advice
 from support.cluster import admin, eventually
-from support.points import condition, wait_for_condition
-from support.replication import wait_for_link
+from support.points import condition, held, reach, wait_for_condition
+from support.replication import position, wait_for_link
 
 SAVES = {"save": "3600 1"}
 
@@ -23,6 +24,10 @@ def cut_off(primary, replica):
     wait_for_link(replica, "down")
 
 
+def wait_until_failed(primary, nodes):
+    eventually(lambda: all("fail" in node.view()[primary.id].flags for node in nodes), "the failure is not noticed")
+
+
 @pytest.mark.parametrize("kind", ["coronet", "redis"])
 @pytest.mark.parametrize(("coverage", "name"), [("yes", "cluster_down"), ("no", "slots_unserved")])
 def test_a_replica_that_may_not_fail_over_is_named_with_the_command_that_helps(cluster, kind, coverage, name):
@@ -33,8 +38,7 @@ def test_a_replica_that_may_not_fail_over_is_named_with_the_command_that_helps(c
         primary.kill()
         for node in voters + [replica] * (kind == "coronet"):
             wait_for_condition(node, name, primary.endpoint, "cluster-replica-no-failover", f"FAILOVER FORCE to {replica.endpoint}")
-        assert "has cluster-replica-no-failover set" in admin("check", voters[0].endpoint, status=1)
-        replica.run("CLUSTER", "FAILOVER", "FORCE")
+        follow_advice(voters[0], [replica], "cluster-replica-no-failover")
         eventually(lambda: not any(condition(node, name) for node in voters), "the condition stays")
         primary.start()
 
@@ -46,8 +50,37 @@ def test_a_shard_without_a_live_node_is_named(cluster):
         primary.kill()
         for node in voters:
             wait_for_condition(node, "cluster_down", "no replica of it answers", f"coronet cluster replace {primary.endpoint}")
+        assert advised_commands(admin("check", voters[0].endpoint, status=1)) == []
         primary.start()
         replica.start()
+
+
+def test_a_replica_that_is_catching_up_does_not_replace_a_primary_that_is_back(cluster):
+    primary, replica, _ = shard_and_voters(cluster, {"appendonly": "yes", "appendfsync": "always"})
+    replica.kill()
+    primary.run("SET", "{b}saved", 1)
+    primary.kill()
+    replica.start()
+    replica.run("CONFIG", "SET", "masterauth", "wrong")
+    with cluster.detecting_failures():
+        wait_until_failed(primary, cluster.live)
+    # Under the long node time-out, the FAIL flag outlasts the test.
+    primary.start()
+    eventually(lambda: primary.ask("GET", "{b}saved") == b"1", "the primary does not serve again")
+    keys = [f"{{b}}{number}" for number in range(20)]
+    with held(replica, "replica-apply"):
+        with held(primary, "full-sync"):
+            replica.run("CONFIG", "SET", "masterauth", "")
+            reach(primary, "full-sync")
+            for key in keys:
+                primary.run("SET", key, 1)
+        eventually(lambda: replica.ask("KEYS", "*saved") == [b"{b}saved"], "the replica does not load its snapshot")
+        # An election takes less than the time between two of the primary's PINGs.
+        for _ in range(2):
+            offset = position(primary)
+            eventually(lambda offset=offset: position(primary) != offset, "the primary sends no PING")
+            assert replica.myself().primary == primary.id, "the replica has replaced a primary that works"
+    eventually(lambda: primary.ask("DBSIZE") == replica.ask("DBSIZE") == 1 + len(keys), "acknowledged writes are lost")
 
 
 def test_expiries_are_no_saved_writes(cluster):

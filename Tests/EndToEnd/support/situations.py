@@ -44,8 +44,9 @@ def gates(*groups):
 class Shard:
     """A primary and its replica, each on a host of its own. Other nodes reach the primary through a relay."""
 
-    def __init__(self, binary, folder, state):
+    def __init__(self, binary, folder, state, replica_binary=None):
         self.binary, self.folder, self.state = binary, folder, state
+        self.replica_binary = replica_binary or binary
         self.disk = self.lost_at = self.kept = None
         self.written = {}
 
@@ -227,9 +228,9 @@ class ClusterShard(Shard):
     """Two more primaries, on the third host, are the voters."""
 
     def _start(self, port, of_replica):
-        def add(host, directives, **options):
+        def add(host, directives, binary=self.binary, **options):
             with self.network.on(host):
-                return self.cluster.add(common | directives, host=host, binary=self.binary, **options)
+                return self.cluster.add(common | directives, host=host, binary=binary, **options)
 
         self.cluster = self._cleanup.enter_context(Cluster())
         # Otherwise `detecting_failures` chooses a factor that no stall of the machine exceeds.
@@ -237,7 +238,7 @@ class ClusterShard(Shard):
         announced = {"cluster-announce-port": self.relay.port, "cluster-announce-bus-port": port + BUS_OFFSET}
         self.primary = add(self.hosts[0], announced, port=port, cores=2)
         self.voters = [add(self.hosts[2], {}) for _ in range(2)]
-        self.replica = add(self.hosts[1], of_replica, cores=2)
+        self.replica = add(self.hosts[1], of_replica, self.replica_binary, cores=2)
         self.cluster.form(primaries=3)
 
     def _detect_failures(self):
@@ -292,7 +293,7 @@ class SentinelShard(Shard):
         address = (self.hosts[0], self.relay.port)
         self.primary = run(HostedServer(self.hosts[0], binary=self.binary, cores=2, port=port, directives=SETTINGS))
         of_replica = SETTINGS | of_replica | {"replicaof": address}
-        self.replica = run(HostedServer(self.hosts[1], binary=self.binary, cores=2, directives=of_replica))
+        self.replica = run(HostedServer(self.hosts[1], binary=self.replica_binary, cores=2, directives=of_replica))
         wait_for_link(self.replica)
         self.sentinel = run(Sentinel(self.hosts[2], address))
         eventually(self.sentinel.knows_a_replica_in_sync, "the sentinel does not find the replica")

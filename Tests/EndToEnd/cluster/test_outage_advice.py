@@ -1,0 +1,179 @@
+"""A shard that stays down serves again after the command that `coronet cluster check` prints at a node of another shard."""
+
+import shutil
+
+import pytest
+
+from support import tls
+from support.advice import REPLICA_KINDS, follow_advice
+from support.cluster import eventually
+from support.points import wait_for_condition
+from support.replication import wait_for_link
+from test_unserved_slots import SAVES, cut_off, shard_and_voters, wait_until_failed
+
+# In the first third of the slots.
+KEY = "{b}key"
+NO_FAILOVER = {"cluster-replica-no-failover": "yes"}
+every_kind = pytest.mark.parametrize("kind", REPLICA_KINDS)
+
+
+def write(primary, key, replicas):
+    with primary.connect() as client:
+        assert client.ask("SET", key, "kept") == b"OK" and client.ask("WAIT", replicas, 50_000) == replicas
+
+
+def wait_until_it_serves(owner, voters, value=b"kept", key=KEY):
+    eventually(lambda: all(str(voter.ask("GET", key)).endswith(f" {owner.endpoint}") for voter in voters), "no client is sent to the shard")
+    eventually(lambda: owner.ask("GET", key) == value, "the shard does not serve its data")
+    eventually(lambda: owner.ask("SET", key, "new") == b"OK", "the shard takes no writes")
+
+
+# Why a replica does not take over. Each function ends the primary.
+
+def forbid_failover(primary, replica):
+    replica.run("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+    primary.kill()
+
+
+def let_the_copy_age(primary, replica):
+    cut_off(primary, replica)
+    replica.run("CONFIG", "SET", "cluster-replica-validity-factor", 1)
+    # The limit is two node time-outs and the period of the primary's PINGs.
+    eventually(lambda: int(replica.info("replication")["master_link_down_since_seconds"]) > 5, "the link is not down")
+    primary.kill()
+
+
+def restart_the_replica(primary, replica):
+    replica.stop()
+    primary.kill()
+    replica.start()
+
+
+def stop_with_saved_writes(primary, replica):
+    cut_off(primary, replica)
+    primary.run("SET", KEY, "given up")
+    primary.stop()
+
+
+def load_saved_writes(primary, replica):
+    stop_with_saved_writes(primary, replica)
+    primary.directives.append(("debug-hold-load", "yes"))
+    primary.start(wait=False)
+
+
+CAUSES = {
+    forbid_failover: "cluster-replica-no-failover",
+    let_the_copy_age: "cluster-replica-validity-factor",
+    restart_the_replica: "synced",
+    stop_with_saved_writes: "saved writes",
+    load_saved_writes: "loading",
+}
+# Other programs do not say why they do not stand.
+KNOWN_ONLY_TO_THE_REPLICA = {let_the_copy_age, restart_the_replica}
+
+
+@pytest.mark.long
+@every_kind
+@pytest.mark.parametrize("cause", CAUSES)
+def test_a_replica_that_is_not_elected(cluster, cause, kind):
+    primary, replica, voters = shard_and_voters(cluster, SAVES, binary=REPLICA_KINDS[kind]())
+    for node in [primary, *voters] + [replica] * (kind == "coronet"):
+        node.run("CONFIG", "SET", "cluster-saved-writes-timeout", -1)
+    write(primary, KEY, replicas=1)
+    with cluster.detecting_failures():
+        cause(primary, replica)
+        wait_until_failed(primary, voters)
+        if replica.is_redis and cause in (stop_with_saved_writes, load_saved_writes):
+            # An operator comes after the replica's own attempt, which delays its next one.
+            replica.wait_for_log("Starting a failover election")
+        assert replica.myself().primary == primary.id
+        follow_advice(voters[0], [replica], "" if kind != "coronet" and cause in KNOWN_ONLY_TO_THE_REPLICA else CAUSES[cause])
+        wait_until_it_serves(replica, voters)
+
+
+@pytest.mark.parametrize("kind", [pytest.param(kind, marks=[] if kind == "coronet" else pytest.mark.long) for kind in REPLICA_KINDS])
+def test_a_primary_without_its_aof_whose_replica_is_down(cluster, kind):
+    primary, replica, voters = shard_and_voters(cluster, {"appendonly": "yes"}, binary=REPLICA_KINDS[kind]())
+    write(primary, KEY, replicas=1)
+    replica.kill()
+    primary.kill()
+    shutil.rmtree(primary.directory / "appendonlydir")
+    primary.start()
+    with cluster.detecting_failures():
+        wait_for_condition(primary, "cluster_down", "without its AOF")
+        follow_advice(voters[0], [primary], "without its AOF")
+        wait_until_it_serves(primary, voters, value=None)
+
+
+@pytest.mark.long
+@every_kind
+def test_a_lost_majority(cluster, kind):
+    *lost, survivor = cluster.start(3)
+    replicas = cluster.start(2, binary=REPLICA_KINDS[kind]())
+    cluster.form(primaries=3)
+    keys = [next(primary.keys()) for primary in lost]
+    for primary, key in zip(lost, keys, strict=True):
+        write(primary, key, replicas=1)
+    for primary in lost:
+        primary.kill()
+    with cluster.detecting_failures():
+        wait_for_condition(survivor, "cluster_down", "only 1 of 3")
+        follow_advice(survivor, replicas)
+        for replica, key in zip(replicas, keys, strict=True):
+            wait_until_it_serves(replica, [survivor], key=key)
+
+
+@pytest.mark.long
+def test_slots_without_an_owner(cluster):
+    [node] = cluster.start(1)
+    cluster.form(primaries=1)
+    node.run("CLUSTER", "DELSLOTSRANGE", 7, 7, 3000, 4000)
+    wait_for_condition(node, "cluster_down")
+    follow_advice(node, [node])
+    wait_until_it_serves(node, [], value=None)
+
+
+@pytest.mark.long
+@every_kind
+@pytest.mark.parametrize(("of_fuller", "of_emptier"), [
+    ("forbidden", "forbidden"), ("forbidden", "restarted"), ("restarted", "forbidden"), ("restarted", "restarted")])
+def test_the_fuller_of_two_replicas_is_named(cluster, of_fuller, of_emptier, kind):
+    directives = {**SAVES, "cluster-allow-replica-migration": "no"}
+    primary, *voters = cluster.start(3, directives)
+    # A tie between replicas goes to the smaller ID.
+    emptier, fuller = sorted(cluster.start(2, directives, binary=REPLICA_KINDS[kind]()), key=lambda node: node.id)
+    cluster.form(primaries=3)
+    cluster.nodes[-1].run("CLUSTER", "REPLICATE", primary.id)
+    cluster.settle()
+    write(primary, "{b}early", replicas=2)
+    cut_off(primary, emptier)
+    wait_for_link(fuller)
+    write(primary, KEY, replicas=1)
+    primary.kill()
+    for replica, state in ((fuller, of_fuller), (emptier, of_emptier)):
+        if state == "forbidden":
+            replica.run("CONFIG", "SET", "cluster-replica-no-failover", "yes")
+        else:
+            replica.stop()
+            replica.start()
+    with cluster.detecting_failures():
+        wait_until_failed(primary, cluster.live)
+        follow_advice(voters[0], [fuller])
+        wait_until_it_serves(fuller, voters)
+
+
+def test_the_command_has_the_user_and_the_tls_options_of_the_check(cluster, folder):
+    cluster.nodes += [tls.TLSNode(NO_FAILOVER) for _ in range(4)]
+    primary, *voters, replica = (node.start() for node in cluster.nodes)
+    cluster.form(primaries=3)
+    write(primary, KEY, replicas=1)
+    for node in cluster.nodes:
+        node.run("ACL", "SETUSER", "operator", "on", ">s3cret", "~*", "+@all")
+        node.run("ACL", "SETUSER", "default", "-cluster|failover")
+    own = tls.identity()
+    identity = tls.Identity(own.cert, own.key, shutil.copy(own.ca, folder / "the operator's authority.crt"))
+    primary.kill()
+    with cluster.detecting_failures():
+        wait_until_failed(primary, cluster.live)
+    follow_advice(voters[0], [replica], options=["--user", "operator", *identity.flags], password="s3cret")
+    wait_until_it_serves(replica, voters)
