@@ -82,15 +82,22 @@ class Scene:
         self.random, self.cluster, self.proxies, self.redis = random.Random(seed), cluster, proxies, redis
         self.first, self.second, self.third, self.replica = cluster.nodes
         self.tags = [tag for node in cluster.nodes[:3] for tag in itertools.islice(node.keys("tag"), 3)]
-        self.users = [User("default", set()), *itertools.starmap(User, DENIALS.items())] + [
-            User(f"user{number}", set(self.random.sample(DENIABLE, 3)), self.random.choice(["*", "*a"]), self.random.choice(["*", "news"]))
-            for number in range(4)]
+        self.users = self.new_users()
         for server in (*cluster.nodes, redis):
             self.add_users(server)
         self.numbers = itertools.count()
         self.shared_texts = self.new_texts()
         self.texts = {proxy: self.new_texts() for proxy in proxies}
-        self.sessions = [Session(self, user, proxy) for user in self.users for proxy in proxies]
+        self.sessions = self.new_sessions()
+
+    def new_users(self):
+        return [User("default", set()), *itertools.starmap(User, DENIALS.items())] + [
+            User(f"user{number}", set(self.random.sample(DENIABLE, 3)), self.random.choice(["*", "*a"]), self.random.choice(["*", "news"]))
+            for number in range(4)]
+
+    def new_sessions(self):
+        """The first two have every right."""
+        return [Session(self, user, proxy) for user in self.users for proxy in self.proxies]
 
     def add_users(self, server):
         with server.connect() as connection:
