@@ -10,6 +10,8 @@ package final class Importer {
     private static let pollMicros: UInt32 = 200_000
     /// The source counts as quiet after this long without a write.
     private static let quietMillis: UInt64 = 1000
+    /// A failover with Redis's default `cluster-node-timeout` takes less.
+    private static let failoverMillis: UInt64 = 30_000
 
     private let plan: ImportPlan
     private let options: ImportOptions
@@ -199,9 +201,11 @@ package final class Importer {
     private func watchSource() throws -> Bool {
         let time = SystemClock.monotonic
         let layout = try source.read { failure in
-            // Nothing more can come from a source that has been away since the request to finish, and clients are waiting for the target.
-            guard try isAskedToFinish(), finishingSince.map({ sourceAnsweredAt < $0 }) ?? true,
-                SystemClock.monotonic > sourceAnsweredAt.advanced(byMillis: 2 * Self.quietMillis)
+            // Clients are waiting for the target. Only a source that has answered since the request to finish gets time for a failover.
+            let millis =
+                finishingSince.map { sourceAnsweredAt > $0 } == true
+                ? Self.failoverMillis : 2 * Self.quietMillis
+            guard try isAskedToFinish(), SystemClock.monotonic > sourceAnsweredAt.advanced(byMillis: millis)
             else { return }
             throw ImportError(
                 "the source does not answer, so the target may lack its last writes: \(failure)")
