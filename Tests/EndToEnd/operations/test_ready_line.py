@@ -11,8 +11,9 @@ def test_the_line_comes_once_and_only_when_the_data_is_loaded(folder):
     server = start_in(folder, wait=False, appendonly="no", debug_hold_load="yes")
     wait_for(lambda: accepts_connections(server), "the node does not listen")
     server.wait_for_log("listening on")
-    assert server.ask("DBSIZE").startswith("LOADING") and READY not in server.log.read_text()
-    assert server.ask("DEBUG", "POINT", "RELEASE") == b"OK"
-    server.wait_for_log(READY)
-    assert server.ask("DBSIZE") == 1000 and server.log.read_text().count(READY) == 1
+    with server.connect() as connection:
+        assert connection.ask("DBSIZE").startswith("LOADING") and READY not in server.log.read_text()
+        assert connection.ask("DEBUG", "POINT", "RELEASE") == b"OK"
+        server.wait_for_log(READY)
+        assert connection.ask("DBSIZE") == 1000 and server.log.read_text().count(READY) == 1
     server.stop()

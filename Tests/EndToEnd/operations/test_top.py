@@ -126,7 +126,7 @@ def test_key_groups_and_the_curve_are_summed_over_a_cluster(cluster):
 
 def test_a_key_that_is_only_the_most_requested_is_not_called_hot(start):
     node = start({"hotkeys-min-rate": 1_000_000})
-    with traffic(node, ("GET", "lukewarm")):
-        wait_for(lambda: node.ask("HOTKEYS"), "the key is not sampled")
+    with traffic(node, ("GET", "lukewarm")), node.connect() as connection:
+        wait_for(lambda: connection.ask("HOTKEYS"), "the key is not sampled")
         view = subprocess.run([settings.CORONET, "top", f"127.0.0.1:{node.port}", "--once"], capture_output=True, text=True, check=True)
     assert "primary" in view.stdout and "lukewarm" not in view.stdout

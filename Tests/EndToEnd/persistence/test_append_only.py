@@ -84,22 +84,35 @@ def test_redis_loads_what_we_wrote_and_we_what_redis_wrote(folder):
 
 
 def test_the_room_behind_the_records_is_none_of_them(folder):
-    """redis-server reads over it, no figure counts it, and an orderly end cuts it off."""
+    """Neither the file's length nor a figure counts it, and an orderly end frees it."""
+    ours = start_in(folder, cores=2)
+    connection = client(ours)
+    write_everything(connection)
+    [path] = (folder / "appendonlydir").glob("*.incr.aof")
+
+    def room():
+        return path.stat().st_blocks * 512 - path.stat().st_size
+
+    wait_for(lambda: connection.set("more", 1) and room() >= 128 << 10, "no space is set aside")
+    assert re.search(rb"#CHECK:\w+\r\n\Z", path.read_bytes())
+    wait_for(lambda: connection.info("persistence")["aof_current_size"] == path.stat().st_size, "other bytes are counted")
+    ours.stop()
+    assert room() < 64 << 10
+
+
+def test_the_filler_that_an_older_version_has_left_is_skipped_and_cut_off(folder):
     ours = start_in(folder, cores=2)
     write_everything(client(ours))
     expected = contents(client(ours))
-    files = list((folder / "appendonlydir").glob("*.incr.aof"))
-    records = sum(len(re.sub(rb"(?<=\r\n)[#\n]+$", b"", path.read_bytes())) for path in files)
-    on_disk = sum(path.stat().st_size for path in files)
-    assert on_disk > 2 * records > 0
-    wait_for(lambda: client(ours).info("persistence")["aof_current_size"] == records, "other bytes are counted")
     kill(ours)
-    theirs = start_redis_in(folder)
-    assert contents(client(theirs)) == expected
-    theirs.stop()
-    start_in(folder, cores=2).stop()
-    for path in (folder / "appendonlydir").glob("*.incr.aof"):
-        assert not path.read_bytes().endswith(b"#\n"), path
+    [path] = (folder / "appendonlydir").glob("*.incr.aof")
+    with path.open("ab") as file:
+        file.write((b"#" * 63 + b"\n") * 2048)
+    for start in (start_redis_in, start_in):
+        server = start(folder)
+        assert contents(client(server)) == expected
+        server.stop()
+    assert not path.read_bytes().endswith(b"#\n")
 
 
 def test_a_snapshot_begins_a_log(folder):
