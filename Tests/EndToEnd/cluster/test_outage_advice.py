@@ -162,6 +162,71 @@ def test_the_fuller_of_two_replicas_is_named(cluster, of_fuller, of_emptier, kin
         wait_until_it_serves(fuller, voters)
 
 
+def shard_with_two_replicas(cluster, directives):
+    primary, *voters, first, second = cluster.start(5, {**NO_FAILOVER, "cluster-allow-replica-migration": "no", **directives})
+    cluster.form(primaries=3)
+    second.run("CLUSTER", "REPLICATE", primary.id)
+    cluster.settle()
+    write(primary, "{b}early", replicas=2)
+    return primary, voters, first, second
+
+
+@pytest.mark.long
+def test_an_old_copy_is_not_named_for_having_more_keys(cluster):
+    primary, voters, recent, old = shard_with_two_replicas(cluster, SAVES)
+    write(primary, "{b}other", replicas=2)
+    old.stop()
+    primary.run("DEL", "{b}early", "{b}other")
+    write(primary, KEY, replicas=1)
+    primary.kill()
+    old.start()
+    with cluster.detecting_failures():
+        wait_until_failed(primary, cluster.live)
+        follow_advice(voters[0], [recent])
+        wait_until_it_serves(recent, voters)
+
+
+@pytest.mark.long
+def test_no_replica_is_named_while_one_is_loading(cluster):
+    primary, voters, loading, _ = shard_with_two_replicas(cluster, SAVES)
+    loading.stop()
+    primary.kill()
+    loading.directives.append(("debug-hold-load", "yes"))
+    loading.start(wait=False)
+    with cluster.detecting_failures():
+        wait_until_failed(primary, voters)
+        follow_advice(voters[0], [], f"wait for replica {loading.endpoint}")
+
+
+@pytest.mark.long
+def test_a_primary_without_its_aof_is_not_told_to_empty_a_live_copy(cluster):
+    primary, voters, live, lost = shard_with_two_replicas(cluster, {"appendonly": "yes"})
+    write(primary, KEY, replicas=2)
+    lost.kill()
+    primary.kill()
+    shutil.rmtree(primary.directory / "appendonlydir")
+    primary.start()
+    with cluster.detecting_failures():
+        wait_for_condition(primary, "cluster_down", "without its AOF")
+        follow_advice(voters[0], [live], "without its AOF")
+        wait_until_it_serves(live, voters)
+
+
+@pytest.mark.long
+def test_valkey_takes_over_from_a_healthy_primary_after_an_earlier_failover(cluster):
+    """It keeps the flag that marks an automatic failover."""
+    primary, replica, voters = shard_and_voters(cluster, {}, binary=REPLICA_KINDS["valkey9"]())
+    write(primary, KEY, replicas=1)
+    primary.kill()
+    with cluster.detecting_failures():
+        wait_until_it_serves(replica, voters)
+    primary.start()
+    for successor in (primary, replica):
+        cluster.settle()
+        successor.run("CLUSTER", "FAILOVER")
+        wait_until_it_serves(successor, voters, value=b"new")
+
+
 def test_the_command_has_the_user_and_the_tls_options_of_the_check(cluster, folder):
     cluster.nodes += [tls.TLSNode(NO_FAILOVER) for _ in range(4)]
     primary, *voters, replica = (node.start() for node in cluster.nodes)

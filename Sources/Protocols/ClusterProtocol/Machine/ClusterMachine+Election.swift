@@ -180,7 +180,7 @@ extension ClusterMachine {
         else { return }
         // Valkey's best replica asks in an automatic failover as it does after FORCE.
         let mayBeAutomatic = !request.isForced || request.flags.has(.hasFailedPrimary)
-        if mayBeAutomatic, isBack(head) { return }
+        if mayBeAutomatic, head.hasFailed, isBack(head) { return }
         if mayBeAutomatic, withholdsVote(from: candidate, of: head, at: request.offset, on: link) { return }
         if !request.isForced {
             let hasFailed = head === myself ? recovery?.yieldedAt != nil : head.hasFailed

@@ -160,8 +160,11 @@ extension ClusterMachine {
             return nil
         }
         guard member !== myself else { return nil }
-        if member.hasFailed, sender.isVoter, entry.pongReceivedSeconds != 0, let lackedMajorityAt {
+        if member.hasFailed, sender.isVoter, sender.isCoronet, entry.pongReceivedSeconds != 0,
+            let lackedMajorityAt
+        {
             // It may have come and gone while this node was cut off. Only for that time is the sender's clock trusted.
+            // Redis that has restarted gives the time of its start.
             let answeredAt = Int64(entry.pongReceivedSeconds) * 1000 - wallOffset
             member.vouchedForAt = max(member.vouchedForAt ?? .min, min(answeredAt, lackedMajorityAt))
         }

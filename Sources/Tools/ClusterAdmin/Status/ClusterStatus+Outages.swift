@@ -31,6 +31,14 @@ extension ClusterStatus {
         }
         let lead = "\(shard) is not served, and its primary says that \(cause)"
         if cause.contains("without its AOF") {
+            guard replicas.allSatisfy({ $0.isDead || $0.state?.keyCount == 0 }) else {
+                return Outage(
+                    text:
+                        "\(lead); start that replica; only if it is gone for good, send CLUSTER FAILOVER FORCE to another one: \(HealthCondition.forcedFailoverRisk)",
+                    commands: Self.fullest(of: replicas).map {
+                        [($0.node, ["CLUSTER", "FAILOVER", "FORCE"])]
+                    } ?? [])
+            }
             let missing = state.view.members.filter {
                 $0.primaryID == primary.member.id && !$0.flags.isDisjoint(with: ["fail", "fail?"])
             }
@@ -59,11 +67,11 @@ extension ClusterStatus {
                     + "; if the shard is gone for good, `coronet cluster replace \(node) NEW --via \(askedNode)` gives its slots to a new node, without their keys"
             )
         }
-        let copies = replicas.compactMap { replica in
+        let copies = replicas.filter { !$0.isDead }.map { replica in
             replica.state.map {
                 "replica \(replica.member.address) has \(counted($0.keyCount, "key"))"
                     + (Self.obstacle(toElecting: replica.member, $0).map { " and \($0)" } ?? "")
-            }
+            } ?? "wait for replica \(replica.member.address), which cannot tell yet what it has"
         }
         let (voters, best) = (entries.filter { !$0.member.slots.isEmpty }, Self.fullest(of: replicas))
         let hasMajority = 2 * voters.count { !$0.isDead } > voters.count
@@ -82,13 +90,16 @@ extension ClusterStatus {
             commands: best.map { [($0.node, ["CLUSTER", "FAILOVER", option])] } ?? [])
     }
 
-    /// The offset of a replica that has restarted says nothing about what it has loaded, so then the keys decide.
+    /// Nil while a live replica cannot tell what it has, or if one knows of another primary already.
     private static func fullest(of replicas: [Entry]) -> (node: NodeAddress, state: NodeState)? {
+        guard replicas.allSatisfy({ $0.isDead || $0.state?.view.myself.primaryID == $0.member.primaryID })
+        else { return nil }
         let live = replicas.compactMap { entry in entry.state.map { (node: entry.member.address, state: $0) }
         }
-        let trustsOffsets = live.allSatisfy { !$0.state.hasNeverSynced || $0.state.keyCount == 0 }
         func merit(of state: NodeState) -> (Int, Int) {
-            (trustsOffsets && state.keyCount > 0 ? state.number("slave_repl_offset") ?? 0 : 0, state.keyCount)
+            // After a restart, one of these is the position of what it has loaded.
+            let offset = ["slave_repl_offset", "master_repl_offset"].compactMap(state.number).max() ?? 0
+            return (state.keyCount > 0 ? max(1, offset) : 0, state.keyCount)
         }
         return live.max { merit(of: $0.state) < merit(of: $1.state) }
     }
