@@ -105,6 +105,13 @@ class Client:
             self._run_slow_command()
             self._exchange(self._reads(self.random.randint(100, 500)))
 
+    def burst_after_slow_command(self):
+        """Writes each request by itself, as asynchronous clients do."""
+        while self._goes_on_after(0.01, 0.05):
+            self._run_slow_command()
+            for sent_at in [self._send(self._reads()) for _ in range(200)]:
+                self._receive(sent_at)
+
 
 KINDS = [name for name in vars(Client) if not name.startswith("_")]
 
@@ -167,6 +174,7 @@ def seeded(seed):
 
 @pytest.mark.parametrize(("kinds", "stalls", "core_count"), [
     pytest.param(["pipeline_after_slow_command"], False, 1, id="after a slow command"),
+    pytest.param(["burst_after_slow_command"], False, 1, id="separate writes after a slow command"),
     pytest.param(["slow_commands", *["idle"] * 8], False, 1, id="behind slow commands"),
     pytest.param(["simple", *["idle"] * 8], True, 1, id="idle until a stall"),
     pytest.param(KINDS, True, 2, id="all kinds"),

@@ -42,6 +42,8 @@ package enum ArrivalTime {
     package struct Record {
         /// Since the last data came.
         package let silenceNanos: UInt64
+        /// Since data was last sent.
+        package let sinceReplyNanos: UInt64
         /// Grows by no more than the client's separate writes, and wraps around. It counts the segments, less one for each KiB, since a
         /// large write has many.
         package let writeCount: UInt16
@@ -56,7 +58,9 @@ package enum ArrivalTime {
                 unsafe getsockopt(descriptor, Int32(IPPROTO_TCP), TCP_INFO, &words, &length) == 0
             else { return nil }
             let (lastDataMillis, bytesReceived, dataSegments) = (words[13], words[32], words[38])
+            let lastSentMillis = words[11]
             silenceNanos = UInt64(lastDataMillis) * 1_000_000
+            sinceReplyNanos = UInt64(lastSentMillis) * 1_000_000
             writeCount = UInt16(truncatingIfNeeded: dataSegments &- bytesReceived / 1024)
         }
     }

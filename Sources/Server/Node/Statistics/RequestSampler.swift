@@ -130,10 +130,12 @@ struct RequestSampler {
         let unseen = max(0, Int(Int16(bitPattern: writes &- connection.receiveCount)))
         let earlierCount = min(unseen, count - 1)
         connection.receiveCount = writes &- UInt16(followsStall ? unseen - earlierCount : 0)
-        let unreadNanos =
+        let awayNanos =
             followsStall
             ? instant.nanoseconds(since: stall.from)
             : ArrivalTime.busyNanos(turnNanos: turnNanos, gapNanos: gapNanos)
+        // They may all be the answer to the last reply.
+        let unreadNanos = min(awayNanos, record?.sinceReplyNanos ?? 0)
         samples.append(
             Sample(
                 client: connection.socket,
