@@ -130,3 +130,14 @@ def test_the_command_gives_up_at_its_timeout(target):
     write(target, POSTPONED)
     run(target, "CLIENT PAUSE 600000 WRITE")
     admin("restore-ttls", endpoint(target), "--timeout", 2, status=1)
+
+
+@pytest.mark.long
+def test_the_command_restores_the_live_shards_while_one_is_gone(cluster):
+    live, lost = cluster.start(2, cores=1)
+    cluster.form(primaries=2)
+    key = next(live.keys())
+    live.run("SET", key, 1, "PXAT", POSTPONED)
+    lost.kill()
+    assert "may never expire" in admin("restore-ttls", live.endpoint, "--timeout", 2, status=1)
+    assert live.run("PEXPIRETIME", key) == DEADLINE

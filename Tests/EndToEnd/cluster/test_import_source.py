@@ -80,8 +80,8 @@ def test_the_source_keeps_a_link_that_acknowledges_nothing(start, kind):
     assert syncs(source) == (1, 0)
 
 
-@pytest.mark.parametrize("small_keys", [0, 3000])
-def test_a_scan_and_its_verification_make_a_full_source_evict_nothing(start, small_keys):
+@pytest.mark.parametrize(("small_keys", "denied"), [(0, ""), (3000, ""), (3000, " -memory")])
+def test_a_scan_and_its_verification_make_a_full_source_evict_nothing(start, small_keys, denied):
     """Many small values must not make the import ask for as many large ones at once."""
     source, target = start({"rdbcompression": "no"}, binary=settings.REDIS), start()
     page = random.Random(1).randbytes(200_000)
@@ -90,7 +90,7 @@ def test_a_scan_and_its_verification_make_a_full_source_evict_nothing(start, sma
         for number in range(150):
             client.run("SET", f"page:{number}", page)
     limit = int(source.info("memory")["used_memory"]) + (2 << 20)
-    run(source, "ACL SETUSER default -psync -sync", f"CONFIG SET maxmemory {limit} maxmemory-policy allkeys-lru")
+    run(source, "ACL SETUSER default -psync -sync" + denied, f"CONFIG SET maxmemory {limit} maxmemory-policy allkeys-lru")
     output = run_import(target, source, "--verify", "all")
     assert source.info("stats")["evicted_keys"] == "0"
     assert "no differences" in output and run(target, "DBSIZE") == [150 + small_keys]

@@ -39,12 +39,14 @@ package final class DeadlineRestorer: Sendable {
             progress.withLock { $0 = Progress(restoredCount: $0.restoredCount) }
             noting { layout = try target.read() }
             if let layout {
-                scan(layout, report: report)
+                scan(layout.shards, report: report)
                 noting {
                     guard !layout.isMoving, layout.hasOwners(of: try target.read()) else {
                         throw LinkError("the target's slots are moving")
                     }
                 }
+            } else if progress.withLock(\.outage) != nil {
+                noting { scan(try target.livePrimaries(), report: report) }
             }
             let pass = progress.withLock { $0 }
             if pass.restoredCount > restored {
@@ -77,16 +79,16 @@ package final class DeadlineRestorer: Sendable {
         }
     }
 
-    private func scan(_ layout: Layout, report: (ImportEvent) -> Void) {
+    private func scan(_ shards: [Layout.Shard], report: (ImportEvent) -> Void) {
         var threads: [Job] = []
-        for shard in layout.shards {
+        for shard in shards {
             let work: @Sendable () -> Void = { [self] in
                 noting { try scan(shard) }
                 progress.withLock { $0.endedThreads += 1 }
             }
             noting { threads.append(try Job(name: "deadlines", work)) }
         }
-        let total = layout.sum { $0.keyCount(in: options.filledDatabase) }
+        let total = shards.reduce(0) { $0 + $1.keyCount(in: options.filledDatabase) }
         repeat {
             let done = min(total, progress.withLock(\.scannedCount))
             report(

@@ -28,6 +28,7 @@ package final class Importer {
     private var sourceAnsweredAt = SystemClock.monotonic
     private var isAskedToFinish: () throws -> Bool = { false }
     private var isWaiting = false
+    private var wasInFailover = false
     private var hasCaughtUp = false
     private var finishingSince: Instant?
     private var hasWarnedOfWrites = false
@@ -227,6 +228,11 @@ package final class Importer {
             }
         }
         try review(openSlots: layout.openSlots, at: time)
+        if !exchange(&wasInFailover, with: source.isInFailover), source.isInFailover {
+            context.note(
+                "Waiting: a former replica of the source is a primary too, as in a Sentinel failover. Without Sentinel, allow the source's user PUBSUB NUMSUB."
+            )
+        }
         guard wasSame, !layout.isMoving, !source.isInFailover, !mustStartOver else { return false }
         if case let missing = layout.shards.filter({ shard in !workers.contains { $0.slots == shard.slots } }),
             !missing.isEmpty

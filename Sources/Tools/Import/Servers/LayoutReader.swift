@@ -30,6 +30,15 @@ final class LayoutReader {
         infoFields(of: try client.run(["INFO"], on: node))
     }
 
+    /// For a cluster that cannot be `read`: those of its primaries that answer.
+    func livePrimaries() throws -> [Layout.Shard] {
+        try client.view(from: side.address).members.filter { !$0.slots.isEmpty }.compactMap { member in
+            (try? info(of: member.address)).map {
+                Layout.Shard(primary: member.address, slots: member.slots, info: $0)
+            }
+        }
+    }
+
     /// A server of the layout that an import follows. It is the only kind of replica that announces no port and stays.
     func followedServer(in layout: Layout) -> NodeAddress? {
         layout.shards.flatMap { [$0.primary] + $0.replicas }.first { server in
@@ -134,6 +143,9 @@ final class LayoutReader {
         // A standalone node with core ports also calls itself a cluster.
         if fields["cluster_enabled"] == "1", fields["core_ports"] == nil || fields["slots_owned"] != nil {
             return try readCluster(from: node)
+        }
+        guard fields["core_ports"]?.split(separator: ",").contains("\(node.port)") != true else {
+            throw ImportError("\(node) is a core port, which has only some of the keys; name the main port")
         }
         var shard = Layout.Shard(primary: node, slots: [0...Slot.count - 1], info: fields)
         for _ in 0..<8 where shard.info["role"] == "slave" {

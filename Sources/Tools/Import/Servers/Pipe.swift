@@ -44,7 +44,8 @@ final class Pipe {
     private let timeoutSeconds: Int
     private var chunk: [UInt8]
     private var receivedBytes = 0
-    /// The size that is assumed for a value, on a server that refuses MEMORY USAGE.
+    private var refusesMemoryUsage = false
+    /// On such a server, the size that is assumed for a collection. It stays high enough that a group seldom has several large ones.
     private var guessedValueBytes = bytesInFlightMax / 8
 
     /// - Parameter speaksRESP: false for memcached, which has no AUTH.
@@ -201,10 +202,13 @@ final class Pipe {
     /// sent yet count toward its `maxmemory`, so it would evict for a long pipeline of DUMPs.
     func inGroups(_ keys: [[UInt8]], _ idle: Idle, _ read: (ArraySlice<[UInt8]>) throws -> Void) throws {
         guard keys.count > 1 else { return try read(keys[...]) }
-        for key in keys { add(["MEMORY", "USAGE"], key) }
+        for key in keys { add(refusesMemoryUsage ? ["STRLEN"] : ["MEMORY", "USAGE"], key) }
         var (sizes, start, bytes) = ([Int?](), 0, 0)
         try exchange(keys.count, idle) {
             sizes.append($0 == .null ? 0 : Int($0.text).map { min($0, 1 << 40) })
+        }
+        if sizes.allSatisfy({ $0 == nil }), !Swift.exchange(&refusesMemoryUsage, with: true) {
+            return try inGroups(keys, idle, read)
         }
         for end in 1...keys.count {
             bytes += sizes[end - 1] ?? guessedValueBytes
@@ -212,7 +216,8 @@ final class Pipe {
             else { continue }
             let before = receivedBytes
             try read(keys[start..<end])
-            guessedValueBytes = max(guessedValueBytes / 2, (receivedBytes - before) / (end - start))
+            guessedValueBytes = max(
+                Self.bytesInFlightMax / 64, guessedValueBytes / 2, (receivedBytes - before) / (end - start))
             (start, bytes) = (end, 0)
         }
     }
