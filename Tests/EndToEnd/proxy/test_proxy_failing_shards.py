@@ -165,3 +165,28 @@ def test_a_subscription_from_an_outage_is_neither_doubled_nor_left_behind(cluste
         eventually(lambda: proxy.ask("PUBSUB", "NUMSUB", "news") == [b"news", 1], "the subscriber is not counted")
         assert subscriber.ask("UNSUBSCRIBE", "news") == [b"unsubscribe", b"news", 1]
         eventually(lambda: subscriptions() == 0, "a node keeps the subscription")
+
+
+def test_subscribers_are_counted_while_another_shard_runs_a_script(cluster):
+    first, busy = cluster.start(2, {"busy-reply-threshold": 10}, cores=1)
+    cluster.form(primaries=2)
+    with Proxy("--cluster", first, *PATIENT) as proxy, proxy.connect() as subscriber, busy.connect() as runner:
+        subscriber.ask("SUBSCRIBE", "news")
+        runner.send(encode("EVAL", "while true do end", 1, next(busy.keys())))
+        eventually(lambda: str(busy.ask("PUBSUB", "CHANNELS")).startswith("BUSY"), "the script does not run")
+        answers = [proxy.ask("PUBSUB", "NUMSUB", "news"), proxy.ask("PUBSUB", "CHANNELS")]
+        busy.run("SCRIPT", "KILL")
+    assert answers == [[b"news", 1], [b"news"]]
+
+
+@pytest.mark.long
+def test_a_hung_shard_gets_a_loaded_script_when_it_wakes(cluster):
+    other, hung = cluster.start(2, cores=1)
+    cluster.form(primaries=2)
+    with Proxy("--cluster", other, *PATIENT) as proxy:
+        assert proxy.ask("SCRIPT", "EXISTS", digest(COUNT)) == [0]
+        with hung.frozen():
+            for _ in range(2):
+                assert proxy.ask("SCRIPT", "EXISTS", digest(COUNT)) == [0]
+            assert proxy.ask("SCRIPT", "LOAD", COUNT) == digest(COUNT).encode()
+        eventually(lambda: hung.ask("SCRIPT", "EXISTS", digest(COUNT)) == [1], "the shard lacks the script")

@@ -16,6 +16,14 @@ enum ReplyMerge {
     /// Memcached's `stats`, with the proxy's own fields.
     case statistics(own: [String: String])
 
+    /// The same without the nodes that a script keeps busy, unless all are.
+    var withoutBusyNodes: ReplyMerge {
+        .custom { replies, out in
+            let others = replies.filter { !$0.starts(with: "-BUSY ".utf8) }
+            return write(others.isEmpty ? replies : others, into: &out)
+        }
+    }
+
     /// Returns false if a reply has an unexpected form.
     func write(_ replies: [[UInt8]], into out: inout ReplyWriter) -> Bool {
         if case .custom(let merge) = self { return merge(replies, &out) }

@@ -34,7 +34,9 @@ extension Router {
             if !needsBusyNodes { part.state.fallback = .omitBesideOthers }
             parts.append(part)
         }
-        start(needsBusyNodes ? parts : withoutSilentNodes(parts), merge, .everything, of: client)
+        // A silent node may yet run a SCRIPT LOAD.
+        let reachesAll = needsBusyNodes || arguments.count > 1 && arguments[1].spells("load")
+        start(reachesAll ? parts : withoutSilentNodes(parts), merge, .everything, of: client)
         return true
     }
 

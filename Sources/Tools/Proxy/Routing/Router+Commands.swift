@@ -85,12 +85,12 @@ extension Router {
         case .mcflush: return broadcast(arguments, spec, .first, of: client)
         // Subscribers stay on the node to which an outage has led them.
         case .pubsub where [.pubsubChannels, .pubsubShardChannels].contains(spec.subcommand):
-            return askLivePrimaries(arguments, .union, of: client)
+            return askLivePrimaries(arguments, .union.withoutBusyNodes, of: client)
         case .pubsub
         where spec.subcommand == .pubsubShardNumSub
             || spec.subcommand == .pubsubNumSub
                 && !arguments.words.contains(where: { Subscription(kind: .channel, name: $0).isNotification }):
-            return askLivePrimaries(arguments, .sumByName, of: client)
+            return askLivePrimaries(arguments, .sumByName.withoutBusyNodes, of: client)
         case .script, .function: return routeScriptControl(arguments, spec, of: client)
         case _ where spec.id.runsScript && slots(arguments, spec).isEmpty, .publish, .pubsub:
             return forward(arguments, spec.id, to: nil, .everything, of: client)

@@ -21,7 +21,14 @@ extension Router {
             return connection(Int(lane))
         }
         var chosen = connection(0)
+        let core = map.owner(of: request.state.slot).flatMap { map.mainPorts[$0] == $0 ? nil : $0 }
+        var lanesOfCore = 0
         for lane in 1..<Self.scriptLanesMax where isStalled(chosen) {
+            // One lane has a core's long script, and one the scripts that wait for it. The others stay free for the other cores.
+            if let core, chosen.requests.first.flatMap({ map.owner(of: $0.state.slot) }) == core {
+                lanesOfCore += 1
+            }
+            if lanesOfCore == 2 { break }
             let next = connection(lane)
             if !isStalled(next) || next.lastProgress >= chosen.lastProgress { chosen = next }
         }
