@@ -73,7 +73,7 @@ struct GroupLimitTests {
         cores.apply(max: 500_000)
         cores.store(900, on: cores.all[1])
         cores.store(300, on: cores.all[3])
-        cores.run(pace: nil)
+        cores.run(pace: nil, isPaused: true)
         #expect(cores.room == .later)
         cores.run()
         #expect((475_000...500_000).contains(cores.bytes))
@@ -88,7 +88,7 @@ struct GroupLimitTests {
         cores.apply(max: 100_000)
         cores.store(200, on: cores.all[0])
         cores.run(pace: nil, isPaused: isPaused)
-        let owed = cores.all[0].memory.groups.evictors[1]?.unpaidGrowth(of: cores.all[0].shard)
+        let owed = cores.all[0].memory.groups.evictors[1]?.unpaidBytes
         #expect(owed == (isPaused ? cores.bytes - 100_000 : 0))
     }
 

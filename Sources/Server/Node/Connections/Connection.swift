@@ -42,6 +42,8 @@ struct Connection: ~Copyable {
     var reply = ReplyWriter(version: .v2)
     /// Wraps around. The `RequestSampler` compares it with the client's writes, and then sets it to their number.
     var receiveCount: UInt16 = 0
+    /// Under a memory limit, it sends a result across cores only while fewer replies are awaited.
+    var resultWindow: UInt16 = 1
     /// Replies that are being sent.
     var inFlight = ByteBuffer()
     /// Large values that belong into `reply` and `inFlight`, and are sent from their shards.

@@ -70,10 +70,12 @@ extension CoreState {
         _ verdict: Dependencies.Verdict
     ) -> Bool {
         guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
-        let isJudged = mayOutgrowLimit(index, call)
-        // A batch is judged by `maxmemory` alone.
-        if isJudged, !groupsWritten(by: call.command, call.arguments).isEmpty { return false }
+        let result =
+            mayOutgrowLimit(index, call) ? call.command.grownKeyIndices(in: call.arguments).first : nil
+        let groups = result == nil ? [] : groupsWritten(by: call.command, call.arguments)
         if verdict != .now { launchLockingWave() }
+        // The results of a batch are judged alike.
+        if result != nil, ordering.relay.groups ?? groups != groups { launchRelay() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
         while !ordering.relay.append(
             call, version: version, on: shard, coreCount: coreCount, stripeWidth: width)
@@ -82,7 +84,10 @@ extension CoreState {
             launchRelay()
         }
         if !ordering.relay.isEmpty { statistics.counters.multiShardCalls += 1 }
-        if isJudged { ordering.relay.judgeLast() }
+        if let result {
+            ordering.relay.judgeLast(
+                on: owner(of: call.arguments[result]), in: call.databaseOfResult, groups: groups)
+        }
         if let account = replyAccount(index) { ordering.relay.chargeLast(to: account) }
         let ticket = awaitPlace(index, for: call)
         ordering.relay.noteAsker(connections[index].socket, ticket: ticket)
