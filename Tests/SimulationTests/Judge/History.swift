@@ -122,7 +122,7 @@ final class History {
     // MARK: Shards
 
     func sampleMemory(_ shard: borrowing Shard, of core: Int, before request: Request?) {
-        waits.noteGrowth(memory.sample(shard, of: core, before: request, at: scheduler.monotonic))
+        waits.noteChange(memory.sample(shard, of: core, before: request, at: scheduler.monotonic), of: core)
     }
 
     fileprivate func note(_ command: WitnessedCommand, on core: Int, _ shard: borrowing Shard) {
@@ -178,7 +178,7 @@ final class History {
             evictionCount += 1
             check { try memory.judge(victim: name) }
             if waits.isOn, space.numbers[name] == nil {
-                waits.noteEvictedFiller()
+                waits.noteEvictedFiller(on: scheduler.running?.index ?? 0)
                 scheduler.running?.owedNanos += WaitRecord.evictionNanos
             }
         }

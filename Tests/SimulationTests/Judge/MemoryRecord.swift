@@ -35,7 +35,7 @@ final class MemoryRecord {
     private var (growers, peakGrowers, groupPeakGrowers) = ([Request](), [Request](), [Request]())
 
     /// - Parameter request: the one that runs next on this shard.
-    /// - Returns: by how much the shard has grown.
+    /// - Returns: the change of the shard's size.
     func sample(_ shard: borrowing Shard, of core: Int, before request: Request?, at now: Instant) -> Int {
         guard limit > 0 || groupLimit > 0, !isOver else { return 0 }
         let old = samples[core] ?? Sample()
@@ -70,7 +70,7 @@ final class MemoryRecord {
                 (most: Int, used: Int) in most > 0 && used > most + most / 16
             }
         farOverUntil = isFarOver ? Self.still : min(farOverUntil, now)
-        return old.bytes == 0 ? 0 : max(0, new.bytes - old.bytes)
+        return old.bytes == 0 ? 0 : new.bytes - old.bytes
     }
 
     func judge(victim name: [UInt8]) throws(Finding) {

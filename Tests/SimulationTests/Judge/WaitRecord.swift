@@ -3,6 +3,8 @@ import Reactor
 /// Judges how long requests wait under a memory limit, in a run in which nothing else delays them.
 final class WaitRecord {
     static let fillerBytes = 300
+    /// With its name and header.
+    private static let fillerEntryBytes = 352
     /// With this cost and the least `maxmemory-eviction-tenacity`, a slice of eviction takes `sliceBytes`.
     static let evictionNanos: UInt64 = 1000
     private static let sliceBytes = 8 * fillerBytes
@@ -22,9 +24,19 @@ final class WaitRecord {
     private var idleTurns: [Int: Int] = [:]
     private var traffic: [Int: UInt64] = [:]
 
-    func noteGrowth(_ bytes: Int) { if isOn { (added, outstanding) = (added + bytes, outstanding + bytes) } }
+    /// By core: what it has evicted since its size was last sampled, which hides as much growth.
+    private var hiddenBytes: [Int: Int] = [:]
 
-    func noteEvictedFiller() {
+    func noteChange(_ bytes: Int, of core: Int) {
+        noteGrowth(max(0, bytes + (hiddenBytes.removeValue(forKey: core) ?? 0)))
+    }
+
+    private func noteGrowth(_ bytes: Int) {
+        if isOn { (added, outstanding) = (added + bytes, outstanding + bytes) }
+    }
+
+    func noteEvictedFiller(on core: Int) {
+        hiddenBytes[core, default: 0] += Self.fillerEntryBytes
         (evicted, outstanding) = (evicted + Self.fillerBytes, max(0, outstanding - Self.fillerBytes / 2))
     }
 
