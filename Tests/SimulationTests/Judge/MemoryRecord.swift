@@ -105,9 +105,10 @@ final class MemoryRecord {
             let moving =
                 growers.filter { $0.operations.contains(where: \.template.command.isRename) }.last?.growth
                 ?? 0
-            // Their owners evict only from a 16th above the limit on, and refuse only after another.
+            // Their owners evict only from a 16th above the limit on, and refuse only after another. A core notes its size after the
+            // request that has passed the first.
             let mayOutgrow = growers.contains(where: \.mayOutgrow)
-            let excused = waitingBytes + unrefusable + moving + (mayOutgrow ? most / 8 : 0)
+            let excused = waitingBytes + unrefusable + moving + (mayOutgrow ? most / 8 + cores * growthMax : 0)
             guard peak > most + most / 64 + cores * growthMax + excused else { continue }
             throw Finding(
                 .limit,
