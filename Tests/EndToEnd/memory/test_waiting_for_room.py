@@ -38,3 +38,12 @@ def test_results_that_queue_for_the_same_keys_of_a_full_group_are_all_stored(sta
         replies = client.pipeline([[word.format(name) for word in write] for name in names])
     assert set(replies) == {b":1\r\n" if write[0] == "COPY" else b":40000\r\n"}
     assert groups(node)["results"]["bytes"] < (2 << 20) * 9 // 8
+
+
+def test_large_results_behind_small_ones_do_not_overrun_a_group(start):
+    node = start(with_cores(2, **{"key-group": "results result: max 1mb"}))
+    with node.connect(timeout=60) as client:
+        client.ask("MSET", "{a}small", "x", "{b}large", "x" * 100_000)
+        client.pipeline([("COPY", "{a}small", "result:{b}", "REPLACE")] * 1000)
+        client.pipeline([("BITOP", "OR", f"result:{{b}}{number}", "{a}small", "{b}large") for number in range(300)])
+    assert groups(node)["results"]["bytes"] < (1 << 20) * 9 // 8
