@@ -133,6 +133,7 @@ final class History {
             ? nil : operations[Spelling(name: command.name, key: keys.first)]
         let request = operation.flatMap { owners[ObjectIdentifier($0)] }
         sampleMemory(shard, of: core, before: request)
+        if let request { check { try waits.judge(waitOf: request) } }
         waits.noteProgress(at: scheduler.monotonic)
         scheduler.running?.owedNanos += request?.costNanos ?? 500
         // A flush or SWAPDB looks at no deadline, so what expires next comes after it.
@@ -180,6 +181,9 @@ final class History {
             if waits.isOn, space.numbers[name] == nil {
                 waits.noteEvictedFiller(on: scheduler.running?.index ?? 0)
                 scheduler.running?.owedNanos += WaitRecord.evictionNanos
+            } else if waits.isOn {
+                waits.noteEvictedKey(
+                    ofAtMost: max(30_000, memory.growthMax), on: scheduler.running?.index ?? 0)
             }
         }
         guard let key = space.numbers[name] else { return }

@@ -28,7 +28,7 @@ final class MemoryRecord {
     private var samples: [Int: Sample] = [:]
     private var (bytes, groupBytes) = (0, 0)
     private var (peak, groupPeak) = (0, 0)
-    private var growthMax = 0
+    private(set) var growthMax = 0
     /// What scripts have added above a limit with nothing left to evict, after a write that needs no memory under it. Redis lets those go on too.
     private var unrefusable = 0
     /// The requests that have most recently made a shard grow, now and at each peak.
@@ -108,7 +108,8 @@ final class MemoryRecord {
             // Their owners evict only from a 16th above the limit on, and refuse only after another. A core notes its size after the
             // request that has passed the first.
             let mayOutgrow = growers.contains(where: \.mayOutgrow)
-            let excused = waitingBytes + unrefusable + moving + (mayOutgrow ? most / 8 + cores * growthMax : 0)
+            let excused =
+                waitingBytes + unrefusable + moving + (mayOutgrow ? most / 8 + cores * growthMax : 0)
             guard peak > most + most / 64 + cores * growthMax + excused else { continue }
             throw Finding(
                 .limit,

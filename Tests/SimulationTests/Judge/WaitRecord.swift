@@ -35,6 +35,9 @@ final class WaitRecord {
         if isOn { (added, outstanding) = (added + bytes, outstanding + bytes) }
     }
 
+    /// The size of any other victim is not known.
+    func noteEvictedKey(ofAtMost bytes: Int, on core: Int) { hiddenBytes[core, default: 0] += bytes }
+
     func noteEvictedFiller(on core: Int) {
         hiddenBytes[core, default: 0] += Self.fillerEntryBytes
         (evicted, outstanding) = (evicted + Self.fillerBytes, max(0, outstanding - Self.fillerBytes / 2))
@@ -49,9 +52,15 @@ final class WaitRecord {
         open[ObjectIdentifier(request)] = (added - outstanding, evicted, open.count)
     }
 
+    /// A reply is sent together with those to the rest of its pipeline, so only the last one is judged.
     func judge(answered request: Request, at instant: Instant) throws(Finding) {
-        guard let start = open.removeValue(forKey: ObjectIdentifier(request)) else { return }
+        defer { open[ObjectIdentifier(request)] = nil }
         noteProgress(at: instant)
+        if request.client?.awaitedCount ?? 0 == 0 { try judge(waitOf: request) }
+    }
+
+    func judge(waitOf request: Request) throws(Finding) {
+        guard let start = open[ObjectIdentifier(request)] else { return }
         let allowed = 2 * (added - start.paid) + Self.turnsMax * Self.sliceBytes * cores * (1 + start.ahead)
         guard evicted - start.evicted > allowed else { return }
         throw Finding(
