@@ -200,7 +200,8 @@ def test_no_replica_is_named_while_one_is_loading(cluster):
 
 @pytest.mark.long
 def test_a_primary_without_its_aof_is_not_told_to_empty_a_live_copy(cluster):
-    primary, voters, live, lost = shard_with_two_replicas(cluster, {"appendonly": "yes"})
+    primary, voters, live, lost = shard_with_two_replicas(cluster, {"appendonly": "yes", "cluster-replica-no-failover": "no"})
+    live.run("CONFIG", "SET", "cluster-replica-no-failover", "yes")
     write(primary, KEY, replicas=2)
     lost.kill()
     primary.kill()
