@@ -41,6 +41,10 @@ private final class Fixture {
     func run(millis: Int) {
         for _ in 0..<millis / 100 {
             machine.now += 100
+            // Votes are requested only on links that are connected.
+            if machine.election != nil {
+                for peer in machine.peers { peer.isConnected = peer.outbound != nil }
+            }
             machine.tick()
             actions += machine.takeActions()
         }

@@ -63,7 +63,9 @@ struct Scenario: Sendable, CustomStringConvertible {
         guard switches.contains(name) else { return false }
         if Switch.delays.contains(name), self[.calm] { return false }
         switch name {
-        case .calm, .loweredLimits, .storedResults: return self[.memoryLimit] || self[.keyGroup]
+        case .calm, .storedResults: return self[.memoryLimit] || self[.keyGroup]
+        // Compressed fillers take less than the limit is lowered by.
+        case .loweredLimits: return (self[.memoryLimit] || self[.keyGroup]) && !self[.compression]
         case .earlyWatches: return self[.transactions] && !self[.cluster]
         case .tokens: return !self[.twoDatabases] && !self[.largeReads]
         case .corePorts: return !self[.cluster]
