@@ -40,18 +40,18 @@ struct Connection: ~Copyable {
     var carry = QueryBuffer()
     /// Replies that may be sent.
     var reply = ReplyWriter(version: .v2)
-    /// Wraps around. The `RequestSampler` compares it with the client's writes, and then sets it to their number.
-    var receiveCount: UInt16 = 0
-    /// Under a memory limit, it sends a result across cores only while fewer replies are awaited.
-    var resultWindow: UInt16 = 1
     /// Replies that are being sent.
     var inFlight = ByteBuffer()
     /// Large values that belong into `reply` and `inFlight`, and are sent from their shards.
     var loans = ReplyLoans()
     /// Replies that wait for other cores.
     var order = ReplyOrder()
+    /// Wraps around. The `RequestSampler` compares it with the client's writes, and then sets it to their number.
+    var receiveCount: UInt16 = 0
+    /// Under a memory limit, it sends a result across cores only while fewer replies are awaited.
+    var resultWindow: UInt16 = 1
     /// The first bytes of `reply` that wait for the log, and for how much of it; 0: none do.
-    var heldCount = 0
+    var heldCount: UInt32 = 0
     var heldEnd: Int64 = 0
     /// A journal position that covers its last write; `.max` until the end of the turn in which that is answered.
     var writtenEnd: Int64 = 0

@@ -95,7 +95,10 @@ extension CoreState {
             let count = feedsAOF ? releasable(index) : connections[index].reply.buffer.count
             guard count > 0 else { return false }
             let end = copiesLoans ? min(count, connections[index].loans.firstFrameEnd ?? count) : count
-            if connections[index].heldCount > 0 { connections[index].heldCount += count - end }
+            if connections[index].heldCount > 0 {
+                connections[index].heldCount =
+                    UInt32(exactly: Int(connections[index].heldCount) + count - end) ?? 0
+            }
             connections[index].beginSend(end)
         }
         if copiesLoans { copyLoansInFlight(index) }

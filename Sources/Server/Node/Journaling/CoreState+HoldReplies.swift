@@ -92,9 +92,10 @@ extension CoreState {
                 hold(index)
                 return 0
             }
-            released = connections[index].heldCount
+            released = Int(connections[index].heldCount)
         }
-        connections[index].heldCount = count - released
+        // Replies of 4 GiB or more get no mark, and leave when all of them may.
+        connections[index].heldCount = UInt32(exactly: count - released) ?? 0
         connections[index].heldEnd = needed
         if released < count { hold(index) }
         return released
