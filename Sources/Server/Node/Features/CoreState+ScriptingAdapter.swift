@@ -1,5 +1,4 @@
 import Commands
-import MemoryBudget
 import Durability
 import Hooks
 import Keyspace
@@ -42,8 +41,7 @@ extension CoreState {
         if FunctionLoader.addsCode(call.arguments), isOverMemory, !isPrimaryLink(index),
             !call.flags.contains(.holdsKeys)
         {
-            var marks = WaitingWrites.Marks()
-            let room = makeRoom(for: call.arguments.byteCount, marks: &marks)
+            let room = makeRoom(for: call.arguments.byteCount)
             if room == .none { throw ScriptError("\(Refusal.outOfMemory)") }
         }
         let change = try functionLoader.change(for: call.arguments, isRepeated: isPrimaryLink(index))

@@ -204,9 +204,7 @@ extension CoreState {
             throw ScriptError(error)
         }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
-        if !run.request.script.flags.contains(.allowOOM),
-            let error = refusalByFullGroup(command, words, isJudged: run.request.needsMemory)
-        {
+        if !run.request.script.flags.contains(.allowOOM), let error = refusalByFullGroup(command, words) {
             throw ScriptError(error)
         }
         if run.isLong, !node.scripting.running.beginWriting(on: id.index) {

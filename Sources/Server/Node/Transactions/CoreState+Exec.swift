@@ -54,7 +54,7 @@ extension CoreState {
                 demand.bytesOverLimit = transaction.commands.body.requests.byteCount
                 demand.groups = groupsWritten(by: 0..<transaction.count, in: transaction.commands.body)
             }
-            (demand.sender, demand.mayWriteAnyGroup) = (index, transaction.runsScripts)
+            if transaction.runsScripts { (demand.patience, demand.mayWriteAnyGroup) = (.forAllCores, true) }
         }
         let admission = admit(demand)
         if dependsOnEarlierRequests(admission, of: index) { return stopUntilAnswered(index) }
@@ -135,7 +135,8 @@ extension CoreState {
         let busyError = step.busyError
         if let request = hold.script?.request {
             if let busyError { return refuse(request, under: hold, with: busyError) }
-            return beginScript(under: hold)
+            if !beginScript(under: hold, mayWait: step.parts.count == 1) { ordering.roomWaits.append(hold) }
+            return
         }
         guard let transaction = hold.transaction else {
             precondition(

@@ -21,6 +21,7 @@ extension CoreState {
     @inline(__always)
     mutating func beginWave() {
         if !ordering.waves.members.isEmpty { releaseWaveMembers() }
+        if ordering.awaitsRoom { serveRoomWaits() }
     }
 
     private mutating func releaseWaveMembers() {
