@@ -61,6 +61,9 @@ private final class Cores {
         }
     }
 
+    /// As each core does before it next admits a write or evicts.
+    func book() { for core in all { core.memory.groups.evictors[1]?.book(core.shard) } }
+
     var room: Room {
         all[0].memory.review(1, on: &all[0].shard)
         return all[0].memory.makeRoom(1000, in: .group(1), on: &all[0].shard, locks: NoLocks(), at: moment)
@@ -73,7 +76,8 @@ struct GroupLimitTests {
         cores.apply(max: 500_000)
         cores.store(900, on: cores.all[1])
         cores.store(300, on: cores.all[3])
-        cores.run(pace: nil)
+        cores.run(pace: nil, isPaused: true)
+        cores.book()
         #expect(cores.room == .later)
         cores.run()
         #expect((475_000...500_000).contains(cores.bytes))
@@ -88,7 +92,8 @@ struct GroupLimitTests {
         cores.apply(max: 100_000)
         cores.store(200, on: cores.all[0])
         cores.run(pace: nil, isPaused: isPaused)
-        let owed = cores.all[0].memory.groups.evictors[1]?.unpaidGrowth(of: cores.all[0].shard)
+        cores.book()
+        let owed = cores.all[0].memory.groups.evictors[1]?.unpaidBytes
         #expect(owed == (isPaused ? cores.bytes - 100_000 : 0))
     }
 

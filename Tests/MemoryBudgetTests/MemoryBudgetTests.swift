@@ -7,6 +7,17 @@ import Wire
 
 @testable import MemoryBudget
 
+extension CoreMemory {
+    /// For a write that has not waited yet.
+    mutating func makeRoom(
+        _ bytes: Int, in scope: KeyScope = .all, on shard: inout Shard, locks: some KeyLocks,
+        at moment: Moment
+    ) -> Room {
+        var marks = WaitingWrites.Marks()
+        return makeRoom(bytes, in: scope, marks: &marks, on: &shard, locks: locks, at: moment)
+    }
+}
+
 /// Drives `CoreMemory` by hand, as Node does.
 struct MemoryBudgetTests {
     private struct AllLocked: KeyLocks {
@@ -72,6 +83,28 @@ struct MemoryBudgetTests {
         #expect(refused == .none && postponed == .later && keys == 1000)
     }
 
+    @Test func aWriteDoesNotWaitForAnExcessThatNoWriteHasAdded() {
+        var shard = filledShard()
+        var memory = core(limit: shard.usedBytes / 4)
+        memory.whole.forgetGrowth(of: shard)
+        let room = memory.makeRoom(100, on: &shard, locks: AllLocked(), at: moment)
+        #expect(room == .made)
+    }
+
+    @Test func aWriteDoesNotWaitForWhatLaterWritesAdd() {
+        var shard = filledShard()
+        var memory = core(limit: shard.usedBytes / 4)
+        memory.whole.forgetGrowth(of: shard)
+        var marks = WaitingWrites.Marks()
+        memory.whole.shared.add(100_000)
+        let first = memory.makeRoom(100, marks: &marks, on: &shard, locks: AllLocked(), at: moment)
+        memory.whole.shared.add(100_000)
+        memory.whole.shared.pay(100_000, atLeastUpTo: 0)
+        let again = memory.makeRoom(100, marks: &marks, on: &shard, locks: AllLocked(), at: moment)
+        let newcomer = memory.makeRoom(100, on: &shard, locks: AllLocked(), at: moment)
+        #expect(first == .later && again == .made && newcomer == .later)
+    }
+
     @Test func aCoreWithoutKeysHasAnotherEvict() {
         let node = NodeMemory(coreCount: 2)
         var empty = filledShard(keys: 0)
@@ -79,7 +112,8 @@ struct MemoryBudgetTests {
         let limit = empty.usedBytes + full.usedBytes / 2
         var (writer, holder) = (core(0, of: node, limit: limit), core(1, of: node, limit: limit))
         writer.publish(empty)
-        holder.publish(full)
+        holder.readTotals()
+        holder.whole.book(full)
         holder.whole.surveyIfDue(&full, isEvicting: false, at: moment)
         writer.readTotals()
         let first = writer.makeRoom(100_000, on: &empty, locks: NoLocks(), at: moment)
@@ -110,7 +144,7 @@ struct MemoryBudgetTests {
         let limit = idle.usedBytes / 2
         var writer = core(0, of: node, limit: limit, policy: .allKeysLRU)
         var holder = core(1, of: node, limit: limit, policy: .allKeysLRU)
-        holder.publish(idle)
+        holder.whole.book(idle)
         holder.whole.surveyIfDue(&idle, isEvicting: false, at: later)
         writer.readTotals()
         writer.whole.forgetGrowth(of: fresh)
@@ -118,8 +152,17 @@ struct MemoryBudgetTests {
         let kept = fresh.keyCount
         let impatient = Moment(now: later.now, instant: later.instant.advanced(byMillis: 101))
         writer.whole.work.cyclesThisTurn = 0
-        let second = writer.makeRoom(100, on: &fresh, locks: NoLocks(), at: impatient)
-        #expect(first == .later && kept == 100 && second == .made)
+        _ = writer.makeRoom(100, on: &fresh, locks: NoLocks(), at: impatient)
+        let left = fresh.keyCount
+        #expect(first == .later && kept == 100 && left < 100)
+
+        let answers = (1...100).map { step in
+            let instant = impatient.instant.advanced(byMillis: UInt64(step) * 1000)
+            writer.whole.work.cyclesThisTurn = 0
+            return writer.makeRoom(
+                100, on: &fresh, locks: NoLocks(), at: Moment(now: later.now, instant: instant))
+        }
+        #expect(answers.first == .later && answers.last == Room.none)
     }
 
     @Test func clientsAreCountedAgainAfterAWhileOrAClose() {

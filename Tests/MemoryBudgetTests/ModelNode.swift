@@ -21,6 +21,8 @@ final class ModelNode {
         var shard = makeShard()
         var memory: CoreMemory
         var deadline = Instant.past
+        /// Of the request that waits.
+        var marks = WaitingWrites.Marks()
 
         init(_ memory: CoreMemory) { self.memory = memory }
     }
@@ -97,7 +99,10 @@ final class ModelNode {
         {
             return true
         }
-        switch core.memory.makeRoom(request.bytes, in: scope, on: &core.shard, locks: NoLocks(), at: moment) {
+        let room = core.memory.makeRoom(
+            request.bytes, in: scope, marks: &core.marks, on: &core.shard, locks: NoLocks(), at: moment)
+        if room != .later { core.marks = WaitingWrites.Marks() }
+        switch room {
         case .later: return nil
         case .none: refusals += 1
         case .made:

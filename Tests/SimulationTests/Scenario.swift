@@ -14,6 +14,18 @@ enum Switch: String, CaseIterable, Sendable {
     case slowCommands, slowScripts, busyReplies, stalls, clockSteps, slowDisk, slowReaders, leavingClients
     case pauses, settings, snapshots, aofStarts, rewrites, cutLinks
 
+    // They are drawn last, so that a seed keeps its other switches.
+    case loweredLimits, storedResults, earlyWatches, silentRequests, tokens
+    /// Nothing but the node delays a request, so the judge can demand prompt replies.
+    case calm
+
+    static let drawnLast = allCases.drop { $0 != .loweredLimits }
+    fileprivate static let delays: Set<Switch> = [
+        .slowCommands, .slowScripts, .stalls, .slowDisk, .slowReaders, .pauses, .blocking, .replica,
+        .compression, .snapshots,
+        .fsyncAlways, .backgroundWrites, .aofStarts, .rewrites,
+    ]
+
     /// It is on in one of so many seeds.
     fileprivate var rarity: Int {
         switch self {
@@ -49,7 +61,13 @@ struct Scenario: Sendable, CustomStringConvertible {
     /// Whether a switch is on and can have an effect beside the others.
     subscript(_ name: Switch) -> Bool {
         guard switches.contains(name) else { return false }
+        if Switch.delays.contains(name), self[.calm] { return false }
         switch name {
+        case .calm, .storedResults: return self[.memoryLimit] || self[.keyGroup]
+        // Compressed fillers take less than the limit is lowered by.
+        case .loweredLimits: return (self[.memoryLimit] || self[.keyGroup]) && !self[.compression]
+        case .earlyWatches: return self[.transactions] && !self[.cluster]
+        case .tokens: return !self[.twoDatabases] && !self[.largeReads]
         case .corePorts: return !self[.cluster]
         case .twoDatabases: return !self[.cluster]
         case .replica: return !self[.cluster]
@@ -62,7 +80,8 @@ struct Scenario: Sendable, CustomStringConvertible {
         // A script copies what it reads, and copies count toward `maxmemory`.
         case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .snapshots: return !self[.largeReads]
         // Without its replies, nobody knows which requests were refused halfway.
-        case .leavingClients: return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
+        case .leavingClients, .silentRequests:
+            return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
         default: return true
         }
     }

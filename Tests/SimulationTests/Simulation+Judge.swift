@@ -13,6 +13,11 @@ extension Simulation {
         }
         for request in clients.flatMap(\.requests) where request.ranAt == .max { try judge(notRun: request) }
         let reference = Reference(history.space, databaseCount: scenario[.twoDatabases] ? 2 : 1)
+        reference.evictsOnlyVolatileKeys = policy.hasPrefix("volatile")
+        history.check {
+            try tokens.judge(
+                mayLoseKeys: [.memoryLimit, .wholeShards, .clockSteps].contains { scenario[$0] })
+        }
         for request in try SerialOrder(history, clients: clients, isStrict: scenario[.strictOrder]).sorted() {
             do { try reference.replay(request) } catch {
                 throw Finding(error.rule, error.detail + history.context(of: request))
@@ -26,6 +31,12 @@ extension Simulation {
         // Nothing is evicted or expires from here on, so that the copies can catch up.
         history.memory.isOver = true
         for client in clients { client.readsAt = .past }
+        var wrongCounts: [String] = []
+        try? wait(for: "the counts") { [self] in
+            wrongCounts = primary.wrongCounts
+            return wrongCounts.isEmpty
+        }
+        if !wrongCounts.isEmpty { history.report(Finding(.count, wrongCounts.joined(separator: "; "))) }
         try require("CONFIG", "SET", "maxmemory", "0", "key-group", "")
         for cpu in primary.cpus { cpu.core.state.tuning.expiresActively = false }
         var leftOvers: [String] = []
@@ -66,7 +77,7 @@ extension Simulation {
 
     /// A request that no shard has seen must have a reason.
     private func judge(notRun request: Request) throws(Finding) {
-        guard request.replies.count == request.wire.count, let reply = request.replies.last,
+        guard request.answeredAt < .max, let reply = request.replies.last,
             request.operations.contains(where: { $0.template.isChecked })
         else { return }
         let hasLimit = scenario[.memoryLimit] || scenario[.keyGroup]
@@ -76,7 +87,7 @@ extension Simulation {
         if reply.errorCode == "EXECABORT", hasLimit || scenario[.busyReplies] { return }
         // MULTI itself was refused.
         if request.replies.first?.errorCode == "BUSY" { return }
-        guard request.watch != nil, reply == .null else {
+        guard request.watch != nil || request.earlyWatch != nil, reply == .null else {
             throw Finding(.reply, "no shard has run \(request)")
         }
     }

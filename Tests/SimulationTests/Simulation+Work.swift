@@ -8,6 +8,8 @@ extension Simulation {
     func work() throws {
         (waitingBytesMax, lastAnswer) = (0, (scheduler.monotonic, scheduler.turns))
         requestsLeft = scenario.requests
+        history.waits.cores = scenario[.calm] ? scenario.cores : 0
+        defer { history.waits.cores = 0 }
         scheduler.stallRarity = scenario[.stalls] ? random.pick([50, 300, 2000]) : 0
         if scenario[.slowDisk] {
             (primary.disk.faults.writeMillis, primary.disk.faults.syncMillis) = (
@@ -25,14 +27,16 @@ extension Simulation {
             return hasEnded || isStuck
         }
         scheduler.stallRarity = 0
-        guard hasEnded else {
-            throw Finding(
-                .unanswered,
-                clients.filter { !$0.isIdle }.compactMap(\.oldestAwaited).map { "\n\($0)" }.joined()
-                    + primary.cpus.flatMap { $0.core.state.leftOvers + [$0.core.state.memorySummary] }.map {
-                        "\n\($0)"
-                    }.joined())
+        guard hasEnded else { throw Finding(.unanswered, standstill) }
+    }
+
+    /// For a finding: who waits, and what the cores hold that are between two turns.
+    var standstill: String {
+        let requests = clients.filter { !$0.isIdle }.compactMap(\.oldestAwaited).map(\.description)
+        let cores = primary.cpus.filter { !$0.isInTurn && $0.core.state.lending.isHome }.flatMap {
+            $0.core.state.leftOvers + [$0.core.state.memorySummary]
         }
+        return (requests + cores).map { "\n\($0)" }.joined()
     }
 
     func send(_ request: Request, by client: Client) {
@@ -62,13 +66,17 @@ extension Simulation {
             }
             plan(client.sendsAt)
         }
+        if requestsLeft < scenario.requests * 7 / 8, let (request, limits) = lowering.take() {
+            history.memory.lowered = limits
+            send(request, by: admin)
+        }
         if nextDisturbance <= now { disturb() }
         plan(nextDisturbance)
         return next
     }
 
     private func sendPipeline(by client: Client) {
-        let isFlood = scenario[.floods] && random.once(in: 6)
+        let isFlood = (scenario[.floods] || scenario[.storedResults]) && random.once(in: 6)
         generator.beginPipeline(isFlood: isFlood)
         for _ in 0..<min(requestsLeft, 1 + random.below(isFlood ? 60 : depthMax)) {
             requestsLeft -= 1
@@ -77,6 +85,8 @@ extension Simulation {
             }
             if let read = generator.readBack(history) { send(read, by: client) }
         }
+        if scenario[.tokens] { send(tokens.request(for: client, &random), by: client) }
+        if let watch = generator.earlyWatch(for: client) { send(watch, by: client) }
         client.sendsAt = scheduler.monotonic.advanced(byMicros: UInt64(random.below(pauseMicrosMax)))
     }
 
@@ -195,8 +205,4 @@ extension Simulation {
             history.report(Finding(.copy, "the manifest names a file that cannot be read: \(error)"))
         }
     }
-}
-
-extension Request {
-    fileprivate var byteCount: Int { wire.joined().reduce(0) { $0 + $1.count } }
 }

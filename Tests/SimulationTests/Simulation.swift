@@ -23,6 +23,10 @@ final class Simulation {
     var (depthMax, pauseMicrosMax) = (1, 1)
     /// The bytes of the unanswered requests, now and at most.
     var (waitingBytes, waitingBytesMax) = (0, 0)
+    var tokens = Tokens()
+    let policy: String
+    /// The request that lowers the limits, until it is sent.
+    var lowering: (request: Request, limits: (Int, Int))?
     var messages: [[UInt8]: Request] = [:]
     var files: [(name: String, files: DataFiles)] = []
     /// The latest request to switch the AOF on.
@@ -67,11 +71,15 @@ final class Simulation {
             (.compression, "value-compression"), (.backgroundWrites, "aof-background-writes"),
         ]
         for (name, directive) in flags where scenario[name] { directives[directive] = "yes" }
+        if scenario[.calm] { directives["maxmemory-eviction-tenacity"] = "0" }
+        policy = directives["maxmemory-policy"] ?? ""
         primary = try Machine(seed: scenario.seed, cores: scenario.cores, directives: directives)
         generator = Generator(scenario, on: primary)
         history = History(generator.space, scheduler)
         (self.scenario, self.scheduler, self.random) = (scenario, scheduler, random)
     }
+
+    private static let fillersToLose = 3000
 
     private static let policies = [
         "noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "allkeys-s3fifo", "allkeys-lrm",
@@ -89,8 +97,15 @@ final class Simulation {
         scheduler.actOutside = { [unowned self] in act() }
         scheduler.afterTurn = { [unowned self] cpu in
             guard cpu.world === primary.world, cpu.core.state.lending.isHome else { return }
-            history.memory.sample(cpu.core.state.shard, of: cpu.index, before: nil)
-            if cpu.core.state.pause.isTimed { history.memory.notePause() }
+            history.memory.clientBytes.merge(
+                [cpu.index: cpu.core.state.memory.clientBytes], uniquingKeysWith: max)
+            history.sampleMemory(cpu.core.state.shard, of: cpu.index, before: nil)
+            let bytes =
+                cpu.core.state.statistics.counters.bytesReceived
+                + cpu.core.state.statistics.counters.bytesSent
+            if history.waits.isIdle(afterTurnOf: cpu.index, bytes: bytes, at: scheduler.monotonic) {
+                history.report(Finding(.idleWait, standstill))
+            }
         }
         scheduler.start(primary)
         _ = connect()
@@ -176,8 +191,8 @@ final class Simulation {
         }
         if scenario[.memoryLimit] || scenario[.keyGroup] {
             // No request names these, so no witness reports on them.
-            let value = String(repeating: "x", count: 300)
-            for number in 0..<random.pick([0, 30, 300]) {
+            let value = String(repeating: "x", count: WaitRecord.fillerBytes)
+            for number in 0..<(scenario[.loweredLimits] ? Self.fillersToLose : random.pick([0, 30, 300])) {
                 send(Request("SET", "sfiller\(number)", value, "EX", "99999"), by: admin)
             }
             try ask(admin, Request("PING"))
@@ -192,8 +207,13 @@ final class Simulation {
             scheduler.run(atMostMillis: 520)
         }
         let scale = scenario[.largeValues] ? 10 : 1
+        let bytesToLose = scenario[.loweredLimits] ? Self.fillersToLose * WaitRecord.fillerBytes : 0
+        (history.memory.evictsNothing, history.memory.hasOnlyGroupLimit) = (
+            policy == "noeviction", !scenario[.memoryLimit] && !scenario[.largeReads]
+        )
+        defer { if bytesToLose > 0 { planLowering(by: bytesToLose) } }
         if scenario[.keyGroup] {
-            let bytes = random.pick([150_000, 300_000]) * scale
+            let bytes = random.pick([150_000, 300_000]) * scale + bytesToLose * 5 / 4
             try require("CONFIG", "SET", "key-group", "strings s max \(bytes)")
             history.memory.groupKeys = Set(
                 history.space.keys.indices.filter { history.space.keys[$0].name.starts(with: "s".utf8) })
@@ -209,6 +229,14 @@ final class Simulation {
             : random.pick([20_000, 100_000, 400_000]) * scale
         try require("CONFIG", "SET", "maxmemory", "\(used + room)")
         history.memory.limit = used + room
+    }
+
+    private func planLowering(by bytes: Int) {
+        let (limit, groupLimit) = (
+            max(0, history.memory.limit - bytes), max(0, history.memory.groupLimit - bytes)
+        )
+        let group = groupLimit > 0 ? ["key-group", "strings s max \(groupLimit)"] : []
+        lowering = (Request(["CONFIG", "SET", "maxmemory", "\(limit)"] + group), (limit, groupLimit))
     }
 
     // MARK: Asking and waiting

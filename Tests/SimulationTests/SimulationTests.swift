@@ -28,7 +28,7 @@ import Testing
         (340_009_924, "the last requests behind a step for the whole shard run in a turn without mail"),
         (370_006_479, "RANDOMKEY finds a key expired at a time from before the clock was set back"),
         (380_015_330, "a write to a key with read copies waits behind TAG.INVALIDATE on its own core"),
-        (420_002_452, "a queue of steps locks all keys that could be evicted, and each waits for room"),
+        (420_002_452, "a queue of steps locks all keys that could be evicted"),
         (420_007_863, "the source of a BITOP expires before the result is in the AOF"),
         (
             430_029_694,
@@ -42,7 +42,9 @@ import Testing
         (480_026_667, "a key is to be evicted when only the later of a relay's two readers has run"),
     ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
-        for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }
+        var scenario = Scenario(seed: seed)
+        scenario.switches.subtract(Switch.drawnLast)
+        for finding in Simulation.run(scenario) { Issue.record("\(situation)\n\(finding)") }
     }
 
     @Test func everyCommandIsSentOrExcused() {

@@ -54,6 +54,7 @@ package struct CoreMemory {
     package private(set) var publishedBytes = 0
     /// Cores that have been handed a debt worth waking them for. Node empties it at the end of each turn.
     package var debtors: [CoreID] = []
+    package var waiting = WaitingWrites()
 
     let id: CoreID
     let coreCount: Int
@@ -117,39 +118,6 @@ package struct CoreMemory {
     }
 
     // MARK: Evicting
-
-    /// See `Evictor.makeRoom`.
-    package mutating func makeRoom(
-        _ bytes: Int, in scope: KeyScope = .all, patience: Patience = .forThisCore, on shard: inout Shard,
-        locks: some KeyLocks,
-        at moment: Moment
-    ) -> Room {
-        withEvictor(of: scope) {
-            $0.makeRoom(bytes, patience: patience, on: &shard, locks: locks, at: moment)
-        }
-            ?? .made
-    }
-
-    /// Whether a limit is exceeded by more than the eighth of it that writes which cannot wait may take.
-    package func isFarOver(_ scope: KeyScope, on shard: borrowing Shard) -> Bool {
-        var pressure = whole.pressure(of: shard)
-        if case .group(let group) = scope {
-            guard let evictor = groups.evictors[group] else { return false }
-            pressure = evictor.pressure(of: shard)
-        }
-        return pressure.excess > pressure.limit / 8
-    }
-
-    /// Whether any core has a key that may go for a limit.
-    package func hasKeysToEvict(in scope: KeyScope, with shard: borrowing Shard) -> Bool {
-        guard case .group(let group) = scope else { return whole.hasKeysToEvict(with: shard) }
-        return groups.evictors[group]?.hasKeysToEvict(with: shard) == true
-    }
-
-    /// Whether all keys that could be evicted for some limit are locked.
-    package var isEvictionStuck: Bool {
-        whole.shared.isStuck || groups.limited.contains { groups.evictors[$0]?.shared.isStuck == true }
-    }
 
     /// The turn's slice of eviction for `maxmemory`. Called once a turn while there is a limit.
     package mutating func evictAhead(
@@ -241,9 +209,11 @@ package struct CoreMemory {
 
     /// Before a turn under a limit: what the other cores have done since the last one.
     package mutating func beginTurn(of shard: inout Shard) {
+        waiting.beginTurn()
         readTotals()
         whole.followHistory(on: &shard)
         if groups.isInUse { followStrain(on: &shard) }
+        if !shard.isGroupStrained, !whole.pressure(of: shard).isOver { waiting.forgetAll() }
     }
 
     /// Bytes that a core may add under a limit before it tells the others, and reads what they use. All cores together hide a 64th of it.

@@ -16,6 +16,7 @@ final class History {
     let space: KeySpace
     private let scheduler: Scheduler
     let memory = MemoryRecord()
+    let waits = WaitRecord()
     /// By key.
     private(set) var accesses: [[Access]]
     private(set) var removals: [Request] = []
@@ -108,14 +109,21 @@ final class History {
     func noteSent(_ request: Request) {
         (request.sentAt, request.sent) = (nextEvent(), (scheduler.monotonic, scheduler.wallMillis))
         for operation in request.operations { owners[ObjectIdentifier(operation)] = request }
+        waits.noteSent(request, at: scheduler.monotonic)
     }
 
     func noteAnswered(_ request: Request) {
         request.answeredAt = nextEvent()
         forget(request.operations)
+        check { try memory.judge(refusalOf: request) }
+        check { try waits.judge(answered: request, at: scheduler.monotonic) }
     }
 
     // MARK: Shards
+
+    func sampleMemory(_ shard: borrowing Shard, of core: Int, before request: Request?) {
+        waits.noteChange(memory.sample(shard, of: core, before: request, at: scheduler.monotonic), of: core)
+    }
 
     fileprivate func note(_ command: WitnessedCommand, on core: Int, _ shard: borrowing Shard) {
         scheduler.payForCommand()
@@ -124,7 +132,9 @@ final class History {
             keys.isEmpty && !command.keys.isEmpty
             ? nil : operations[Spelling(name: command.name, key: keys.first)]
         let request = operation.flatMap { owners[ObjectIdentifier($0)] }
-        memory.sample(shard, of: core, before: request)
+        sampleMemory(shard, of: core, before: request)
+        if let request { check { try waits.judge(waitOf: request) } }
+        waits.noteProgress(at: scheduler.monotonic)
         scheduler.running?.owedNanos += request?.costNanos ?? 500
         // A flush or SWAPDB looks at no deadline, so what expires next comes after it.
         running =
@@ -145,11 +155,6 @@ final class History {
             if command.way == .visit || request.mayBlock {
                 accesses[key].removeAll { $0.request === request }
             }
-            if let last = accesses[key].last?.request, last !== request, last.answeredAt > request.sentAt,
-                isAcrossCores(last)
-            {
-                request.hasMetLock = true
-            }
             // A key that had expired by the request's time may be removed while the request holds it.
             if let last = accesses[key].last, case .removal(_, _, let deadline?) = last.request.form,
                 deadline < command.now
@@ -163,19 +168,24 @@ final class History {
         }
     }
 
-    /// A relay counts even for a command whose own keys are on one core.
-    private func isAcrossCores(_ request: Request) -> Bool {
-        request.operations.contains { !$0.visitedKeys.isEmpty }
-            || Set(request.operations.flatMap(\.keys).map { space.keys[$0].core }).count > 1
-    }
-
     private func oldestRequest(naming name: [UInt8]) -> Request? {
         operations.filter { $0.key.name.elementsEqual(name) { $0 | 32 == $1 | 32 } }
             .compactMap { owners[ObjectIdentifier($0.value)] }.min { $0.sentAt < $1.sentAt }
     }
 
     fileprivate func noteRemoval(of name: [UInt8], in database: Int, deadline: UnixMillis?) {
-        if deadline == nil { evictionCount += 1 }
+        waits.noteProgress(at: scheduler.monotonic)
+        if deadline == nil {
+            evictionCount += 1
+            check { try memory.judge(victim: name) }
+            if waits.isOn, space.numbers[name] == nil {
+                waits.noteEvictedFiller(on: scheduler.running?.index ?? 0)
+                scheduler.running?.owedNanos += WaitRecord.evictionNanos
+            } else if waits.isOn {
+                waits.noteEvictedKey(
+                    ofAtMost: max(30_000, memory.growthMax), on: scheduler.running?.index ?? 0)
+            }
+        }
         guard let key = space.numbers[name] else { return }
         let removal = Request(.removal(key: key, database: database, deadline: deadline))
         removal.ranAt = nextEvent()

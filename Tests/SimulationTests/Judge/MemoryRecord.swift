@@ -1,40 +1,58 @@
 import Commands
 import Keyspace
+import Reactor
+import Wire
 
 /// The most that the keys have taken, of the node and of its limited key group, measured before each command and after each turn.
 final class MemoryRecord {
     private struct Sample {
         var (bytes, groupBytes) = (0, 0)
         var request: Request?
+        /// Until when the shard had no key to evict, of all and in the group.
+        var emptyUntil = [Instant.past, .past]
     }
 
     /// 0 for none.
     var (limit, groupLimit) = (0, 0)
+    /// The same after the run has lowered them.
+    var lowered: (limit: Int, groupLimit: Int)?
+    var (evictsNothing, hasOnlyGroupLimit) = (false, false)
+    /// By core: the most that its clients have taken.
+    var clientBytes: [Int: Int] = [:]
+    /// Until when a limit was passed by a 16th.
+    private var farOverUntil = Instant.past
+    private static let still = Instant(nanoseconds: .max / 2)
     var groupKeys: Set<Int> = []
     /// The limits have been lifted.
     var isOver = false
     private var samples: [Int: Sample] = [:]
     private var (bytes, groupBytes) = (0, 0)
     private var (peak, groupPeak) = (0, 0)
-    private var growthMax = 0
+    private(set) var growthMax = 0
     /// What scripts have added above a limit with nothing left to evict, after a write that needs no memory under it. Redis lets those go on too.
     private var unrefusable = 0
     /// The requests that have most recently made a shard grow, now and at each peak.
     private var (growers, peakGrowers, groupPeakGrowers) = ([Request](), [Request](), [Request]())
 
     /// - Parameter request: the one that runs next on this shard.
-    func sample(_ shard: borrowing Shard, of core: Int, before request: Request?) {
-        guard limit > 0 || groupLimit > 0, !isOver else { return }
+    /// - Returns: the change of the shard's size.
+    func sample(_ shard: borrowing Shard, of core: Int, before request: Request?, at now: Instant) -> Int {
+        guard limit > 0 || groupLimit > 0, !isOver else { return 0 }
         let old = samples[core] ?? Sample()
+        let evictable = [
+            limit > 0 ? shard.evictableCount : 1, groupLimit > 0 ? shard.evictableCount(of: .group(1)) : 1,
+        ]
         let new = Sample(
             bytes: shard.usedBytes, groupBytes: groupLimit > 0 ? shard.footprint(ofGroup: 1).bytes : 0,
-            request: request ?? old.request)
+            request: request ?? old.request,
+            emptyUntil: zip(evictable, old.emptyUntil).map { $0 == 0 ? Self.still : min($1, now) })
         if let last = old.request, new.bytes > old.bytes {
             last.growth += new.bytes - old.bytes
             growthMax = max(growthMax, last.growth)
-            let isFull = (1..<max(1, bytes)).contains(limit) && shard.evictableCount == 0
+            let isFull = (1..<max(1, bytes)).contains(lowered?.limit ?? limit) && shard.evictableCount == 0
             let isGroupFull =
-                (1..<max(1, groupBytes)).contains(groupLimit) && shard.evictableCount(of: .group(1)) == 0
+                (1..<max(1, groupBytes)).contains(lowered?.groupLimit ?? groupLimit)
+                && shard.evictableCount(of: .group(1)) == 0
             if isFull && last.isUnrefusableScript(on: nil)
                 || isGroupFull && last.isUnrefusableScript(on: groupKeys)
             {
@@ -46,9 +64,34 @@ final class MemoryRecord {
         (bytes, groupBytes) = (bytes + new.bytes - old.bytes, groupBytes + new.groupBytes - old.groupBytes)
         if bytes > peak { (peak, peakGrowers) = (bytes, growers) }
         if groupBytes > groupPeak { (groupPeak, groupPeakGrowers) = (groupBytes, growers) }
+        let least = lowered ?? (limit, groupLimit)
+        let isFarOver = [(least.limit, clientBytes.values.reduce(bytes, +)), (least.groupLimit, groupBytes)]
+            .contains {
+                (most: Int, used: Int) in most > 0 && used > most + most / 16
+            }
+        farOverUntil = isFarOver ? Self.still : min(farOverUntil, now)
+        return old.bytes == 0 ? 0 : new.bytes - old.bytes
     }
 
-    func notePause() { for request in growers { request.hasMetPause = true } }
+    func judge(victim name: [UInt8]) throws(Finding) {
+        guard evictsNothing || hasOnlyGroupLimit && !name.starts(with: "s".utf8) else { return }
+        throw Finding(.victim, name.summary)
+    }
+
+    /// OOM needs a value that cannot fit, a limit under which no core has a key to evict, or a request that can store far more than it
+    /// sends while a limit is far behind.
+    func judge(refusalOf request: Request) throws(Finding) {
+        let errors = request.replies.flatMap { $0.elements ?? [$0] }.filter { $0.errorCode != nil }
+            .compactMap(\.text)
+        guard !isOver, errors.contains(where: { $0.contains("OOM command") }), request.byteCount < 64 << 10
+        else { return }
+        // A core that stalls tells the others late.
+        let since = Instant(nanoseconds: request.sent.instant.nanoseconds - 30_000_000)
+        let isEmpty = (0..<2).contains { scope in samples.values.allSatisfy { $0.emptyUntil[scope] >= since }
+        }
+        guard !evictsNothing, !isEmpty, !request.mayOutgrow || farOverUntil < since else { return }
+        throw Finding(.refusal, "\(request)")
+    }
 
     /// Each core may add one request's growth to a limit, and to the 64th of it that a write does not wait for.
     /// - Parameter waitingBytes: the most that unanswered requests have carried. What has been admitted is stored.
@@ -62,12 +105,11 @@ final class MemoryRecord {
             let moving =
                 growers.filter { $0.operations.contains(where: \.template.command.isRename) }.last?.growth
                 ?? 0
-            // Writes that have waited for their keys cannot wait again, and those keys may be all that their core could evict.
-            // During a pause no other core evicts for them.
-            let cannotWait = growers.contains {
-                $0.hasMetPause || $0.hasMetLock || $0.operations.contains { $0.time?.lateMillis ?? 0 > 0 }
-            }
-            let excused = waitingBytes + unrefusable + moving + (cannotWait ? most / 8 : 0)
+            // Their owners evict only from a 16th above the limit on, and refuse only after another. A core notes its size after the
+            // request that has passed the first.
+            let mayOutgrow = growers.contains(where: \.mayOutgrow)
+            let excused =
+                waitingBytes + unrefusable + moving + (mayOutgrow ? most / 8 + cores * growthMax : 0)
             guard peak > most + most / 64 + cores * growthMax + excused else { continue }
             throw Finding(
                 .limit,
@@ -79,6 +121,11 @@ final class MemoryRecord {
 }
 
 extension Request {
+    fileprivate var mayOutgrow: Bool {
+        if case .script = form { return true }
+        return operations.contains { $0.template.command.mayOutgrowRequest || $0.template.command == .append }
+    }
+
     /// - Parameter keys: those under the limit; nil for all.
     fileprivate func isUnrefusableScript(on keys: Set<Int>?) -> Bool {
         guard case .script = form else { return false }

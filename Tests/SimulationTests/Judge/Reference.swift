@@ -96,6 +96,7 @@ final class Reference {
     let space: KeySpace
     let places: [Place]
     private(set) var versions: [Place: [Version]] = [:]
+    var evictsOnlyVolatileKeys = false
     private var shard = Machine.makeShard()
     /// When the latest-sent request that has changed a key was sent.
     private var changedBySentAt: [Place: Int] = [:]
@@ -122,6 +123,11 @@ final class Reference {
     }
 
     func replay(_ request: Request) throws(Finding) {
+        if evictsOnlyVolatileKeys, case .removal(let key, let database, nil) = request.form,
+            shard.run([Array("PEXPIRETIME".utf8), space.keys[key].name], in: database) == .integer(-1)
+        {
+            throw Finding(.victim, "\(request) has taken a key without a TTL")
+        }
         if let place = remove(by: request) {
             doneRemovals.insert(ObjectIdentifier(request))
             return try noteChanges(by: request, among: [place])
@@ -132,6 +138,16 @@ final class Reference {
             watch.replies.last?.errorCode == nil
         {
             throw Finding(.reply, "\(request) has run although its watched key has changed")
+        }
+        if let (watch, key) = request.earlyWatch, watch.replies.last?.errorCode == nil {
+            // The transaction has no place in that key's history, so only the writes count that were answered before it was sent.
+            for version in versions[Place(key: key, database: client.database)] ?? [] where !version.isExpiry
+            {
+                guard let write = version.request, write.sentAt > watch.answeredAt,
+                    write.answeredAt < request.sentAt
+                else { continue }
+                throw Finding(.reply, "\(request) has run although \(write) has changed the key of \(watch)")
+            }
         }
         // A key that the request itself has stored goes while one of its commands runs: before that command writes, or after.
         var expiries = request.expiries.filter { !doneRemovals.contains(ObjectIdentifier($0)) }

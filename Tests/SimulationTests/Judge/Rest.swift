@@ -1,7 +1,7 @@
 import Keyspace
-import MemoryBudget
 import Wire
 
+@testable import MemoryBudget
 @testable import Node
 
 extension CoreState {
@@ -14,7 +14,6 @@ extension CoreState {
         check(ordering.locks.isIdle, "locks")
         check(ordering.holds.isEmpty, "a hold on its time")
         check(node.mail.inboxes[id.index].fencedCount == 0, "a count of fenced work that is not 0")
-        check(!ordering.awaitsRoom, "writes that wait for room")
         check(ordering.dependencies.isEmpty, "dependencies")
         check(ordering.waves.isEmpty, "a wave")
         check(shard.lentBytes == 0, "lent values")
@@ -33,6 +32,38 @@ extension CoreState {
         "core \(id.index) has \(shard.keyCount) keys, \(shard.evictableCount) of them evictable under \(tuning.eviction.policy), and counts "
             + "\(pressure.used) bytes under a limit of \(tuning.maxMemory)"
             + (memory.groups.isInUse ? "; its part of the group is \(shard.footprint(ofGroup: 1))" : "")
+    }
+}
+
+extension Machine {
+    /// The counts of memory that differ from a recount, between two turns.
+    var wrongCounts: [String] {
+        guard cpus.allSatisfy({ $0.core.state.lending.isHome }) else { return ["a shard is on loan"] }
+        var found = cpus.flatMap { $0.core.state.shard.checkInvariants() }
+        func check(_ name: String, _ counted: Int, lagging slack: Int = 0, _ part: (SimulatedCPU) -> Int) {
+            let sum = cpus.reduce(0) { $0 + part($1) }
+            if !(sum - slack...sum).contains(counted) {
+                found.append("\(name) is \(counted) instead of \(sum)")
+            }
+        }
+        let memory = cpus[0].core.state.memory
+        check("used_memory", node.memory.usedBytes) {
+            $0.core.state.shard.usedBytes + $0.core.state.memory.clientBytes
+        }
+        for evictor in [memory.whole] + memory.groups.evictors.compactMap({ $0 }) {
+            let (shared, scope) = (evictor.shared, evictor.scope)
+            check("the bytes that move", shared.movingBytes.load(ordering: .relaxed)) { _ in 0 }
+            check("the debt of \(scope)", shared.owed) { shared.debt(of: $0.core.state.id) }
+            guard cpus.count > 1, evictor.scale > 0 else { continue }
+            check(
+                "the total of \(scope)", shared.totals(besides: MemoryUse()).used,
+                lagging: evictor.scale / NodeMemory.precision
+            ) {
+                $0.core.state.shard.usedBytes(of: scope)
+                    + (scope == .all ? $0.core.state.memory.clientBytes : 0)
+            }
+        }
+        return found
     }
 }
 

@@ -57,6 +57,7 @@ struct Generator {
             $0.families.allSatisfy(families.contains) && Self.allows($0, scenario)
                 && random.once(in: $0.families.contains { $0 != .string } ? 2 : rarity)
         }
+        if scenario[.storedResults] { chosen += Template.results + Template.results }
         if scenario[.largeReads] { chosen = Template.reads }
         for template in chosen { templates += repeatElement(template, count: random.once(in: 10) ? 12 : 1) }
 
@@ -132,16 +133,42 @@ struct Generator {
             operations += operation(Self.exists, key: watched, wallMillis: 0).map { [$0] } ?? []
         }
         guard !operations.isEmpty, history.spell(operations, &random) else { return [] }
+        if !isTransaction, !isScript, scenario[.silentRequests], random.once(in: 5),
+            let silent = silenced(operations[0])
+        {
+            return [silent]
+        }
         guard isTransaction else { return [isScript ? script(operations) : command(operations[0])] }
 
         let request = Request(
             .transaction, operations,
             wire: [[Array("MULTI".utf8)]] + operations.map(\.words) + [[Array("EXEC".utf8)]])
         request.costNanos = cost()
+        request.earlyWatch = client.openWatch.take()
         guard let watched else { return [request] }
         let watch = Request(.other, wire: [[Array("WATCH".utf8), space.keys[watched].name]])
         request.watch = (watch, watched)
         return [watch, request]
+    }
+
+    /// Ends a pipeline.
+    mutating func earlyWatch(for client: Client) -> Request? {
+        guard scenario[.earlyWatches], client.openWatch == nil, random.once(in: 3), let key = key(of: nil)
+        else { return nil }
+        client.openWatch = (Request(.other, wire: [[Array("WATCH".utf8), space.keys[key].name]]), key)
+        return client.openWatch?.request
+    }
+
+    /// Nil if only its reply would say what the command has done.
+    private mutating func silenced(_ operation: Operation) -> Request? {
+        guard !operation.template.blocks, operation.template.command != .spop else { return nil }
+        let skips = random.once(in: 2)
+        let around = (skips ? ["CLIENT REPLY SKIP", "PING"] : ["CLIENT REPLY OFF", "CLIENT REPLY ON"]).map {
+            $0.split(separator: " ").map { Array($0.utf8) }
+        }
+        let request = Request(.command, [operation], wire: [around[0], operation.words, around[1]])
+        (request.costNanos, request.onlyReply) = (cost(), .status(Array((skips ? "PONG" : "OK").utf8)))
+        return request
     }
 
     /// They are read so often before a run that they have copies.

@@ -48,6 +48,10 @@ final class Request: CustomStringConvertible {
     unowned var client: Client?
     /// The WATCH before a transaction.
     var watch: (request: Request, key: Int)?
+    /// A WATCH in an earlier pipeline, of a key that the transaction need not use.
+    var earlyWatch: (request: Request, key: Int)?
+    /// Set if its command stands behind CLIENT REPLY OFF or SKIP: the one reply that it gets.
+    var onlyReply: Reply?
     /// What each of its commands costs.
     var costNanos: UInt64 = 0
 
@@ -60,10 +64,6 @@ final class Request: CustomStringConvertible {
     var sent = (instant: Instant.past, wallMillis: Int64(0))
     /// By how many bytes it has made the shards grow.
     var growth = 0
-    /// It was among the last writes when a pause began, or has run during one.
-    var hasMetPause = false
-    /// Work across cores has had one of its keys while it was on its way.
-    var hasMetLock = false
     /// The expiries, while it ran, of keys that it has written. It may have given them their deadlines itself.
     var expiries: [Request] = []
     /// What it has changed in the serial history.
@@ -77,6 +77,8 @@ final class Request: CustomStringConvertible {
     convenience init(_ words: [String]) { self.init(.other, wire: [words.map { Array($0.utf8) }]) }
 
     var writes: Bool { operations.contains { $0.template.writes } }
+
+    var byteCount: Int { wire.joined().reduce(0) { $0 + $1.count } }
 
     var database: Int? {
         if case .removal(_, let database, _) = form { database } else { client?.database }

@@ -98,6 +98,9 @@ extension Template {
         ~GEOSEARCH $g FROMLONLAT 5 5 BYRADIUS 500 km; GEOSEARCHSTORE $g $G FROMLONLAT 5 5 BYRADIUS 500 km
         """)
 
+    /// Jobs that store large results under few names.
+    static let results = list("COPY $S $s REPLACE; BITOP OR $s $S $S; SETRANGE $s #big #m")
+
     /// They need no memory, so with only these no key may be evicted.
     static let reads = list("GET $s; MGET $s $s $s $s; MGET $l $s $s; EXISTS $k $k; DEL $l $l")
 
@@ -106,13 +109,13 @@ extension Template {
         .multi, .exec, .watch, .eval, .publish, .subscribe, .select, .hello, .ping, .client, .config, .acl,
         .info,
         .bgsave, .bgrewriteaof, .script, .replicaof, .cluster, .wait, .waitaof, .psync, .replconf, .tagApply,
+        .cas, .leaseSet,
     ]
 
     /// The commands that no run sends, and why.
     static let excused: [(commands: [CommandID], reason: String)] = [
         (
-            [.cas, .leaseSet, .leaseRelease, .leaseVoid],
-            "they need a version or token, which each shard counts for itself"
+            [.leaseRelease, .leaseVoid], "they end a lease as LEASE.SET and DEL do"
         ),
         (
             [.mcstore, .mcflush, .mcstats],

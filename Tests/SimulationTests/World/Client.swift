@@ -8,6 +8,8 @@ final class Client {
     var database = 0
     var version = RESPVersion.v2
     var isSubscriber = false
+    /// A WATCH that no transaction has followed yet.
+    var openWatch: (request: Request, key: Int)?
     /// Its judged requests, in order.
     private(set) var requests: [Request] = []
     /// It sends its next pipeline then, and reads nothing before the other time.
@@ -56,7 +58,12 @@ final class Client {
                 pushed(parts)
             } else if let request = awaited.first {
                 request.replies.append(reply)
-                if request.replies.count == request.wire.count { answered(awaited.removeFirst()) }
+                if let only = request.onlyReply, reply != only {
+                    throw Finding(.reply, "\(request) has asked for no reply")
+                }
+                if request.replies.count == request.wire.count || request.onlyReply != nil {
+                    answered(awaited.removeFirst())
+                }
             } else {
                 throw Finding(.reply, "client \(number) has received \(reply.summary) without asking")
             }

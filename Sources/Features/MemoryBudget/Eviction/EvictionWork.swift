@@ -8,10 +8,12 @@ struct EvictionWork {
     var pending = 0
     /// The shard's used bytes at the end of the last turn, from which growth is measured.
     var usedBytesBefore = 0
-    /// Bytes that the writes of earlier turns have added above the limit, and that have not been freed since.
-    var unpaid = 0
-    /// A write has been let in above the limit in this turn.
-    var hasAdmitted = false
+    /// The shard's used bytes at the last `Evictor.book`.
+    var bookedBytes = 0
+    /// See `Evictor.keepSize`.
+    var ceiling: Int?
+    /// The last attempt to pay the debt has met only locked keys.
+    var isStuck = false
     /// Bytes evicted since the last turn, and the time that took.
     var freedThisTurn = 0
     var cyclesThisTurn: UInt64 = 0
@@ -25,27 +27,25 @@ struct EvictionWork {
     var place: UInt32 = 0
     /// Above the limit: when sleeping debtors may be woken again.
     var nextWakeUp = Instant.past
-    /// Since when a write has waited for other cores to evict.
-    var waitingSince: Instant?
+    /// Since when writes have waited while `NodeEviction.paid` had this value.
+    var stall: (paid: Int, since: Instant)?
     /// When a write last found no room under the present limit and policy.
     var lackedRoomAt: Instant?
     /// The previous value of `lackedRoomAt`. It is restored if eviction in the write's key group then makes room.
     var lackedRoomBefore: Instant?
 
-    /// The smallest excess since the node went above the limit, and when it was reached.
-    private var leastExcess = Int.max
-    private var leastAt = Instant(nanoseconds: 0)
-
     /// Since when this core has seen the node above the limit, and the total length of earlier such periods.
     var exceededSince: Instant?
     var exceededNanos: UInt64 = 0
 
-    /// What writes may spend on eviction in one turn, before those that follow wait for the next.
+    /// What writes may spend on eviction in one turn, so that its replies can be sent.
     static let microsPerTurn: Int64 = 1000
-    /// How long a write waits for the cores with worse keys, before its own core evicts what it has.
-    static let patienceNanos: UInt64 = 100_000_000
+    /// After so long without progress, as behind a core that stands still, a waiting write evicts any of its own core's keys.
+    static let stallMillis: UInt64 = 100
     /// How long writes wait at most for other cores that evict nothing.
     static let waitMillisMax: UInt64 = 5000
+    /// So many times an owner searches for `microsPerTurn` for a group's rare keys, before it refuses a write.
+    static let searchesMax = 100
     /// Above the limit, a core checks at least this often for an excess that no core owes.
     static let lookMillis: UInt64 = 20
     /// One part in so many of a core's address space is kept free.
@@ -61,17 +61,12 @@ struct EvictionWork {
         return place
     }
 
-    mutating func note(excess: Int, at now: Instant) {
-        if excess < leastExcess { (leastExcess, leastAt) = (excess, now) }
-    }
-
-    /// Milliseconds since the excess last reached a new minimum.
-    func stalledMillis(at now: Instant) -> UInt64 {
-        leastExcess == .max ? 0 : (now.nanoseconds &- leastAt.nanoseconds) / 1_000_000
+    func stalledMillis(paid: Int, at now: Instant) -> UInt64 {
+        stall.map { $0.paid == paid ? now.nanoseconds(since: $0.since) / 1_000_000 : 0 } ?? 0
     }
 
     /// The limit has changed or is met, or eviction has been paused.
-    mutating func forgetWaits() { (leastExcess, waitingSince) = (.max, nil) }
+    mutating func forgetWaits() { (stall, ceiling) = (nil, nil) }
 
     /// Keeps the time that the node spends above the limit.
     mutating func noteExceeding(_ isOver: Bool, at now: Instant) {

@@ -2,25 +2,6 @@ import Hooks
 import Keyspace
 import Reactor
 
-/// Whether there is memory for a write.
-package enum Room {
-    case made
-    /// The write has to be tried again in a later turn.
-    case later
-    case none
-}
-
-/// For whose eviction a write above a limit waits.
-package enum Patience {
-    /// The write cannot wait, because it holds its keys or is next in their queues. This core evicts any of its own keys. The answer is
-    /// `later` only if this core's earlier writes are still more than an eighth of the limit above the limit.
-    case none
-    /// The write waits until as much has been evicted as this core's earlier writes have added.
-    case forThisCore
-    /// The write waits until the node is below the limit, because it writes on shards whose owners do not check the limit for it.
-    case forAllCores
-}
-
 /// When keys go although no write waits for it.
 package enum EvictionPace {
     /// From 95 % of the limit on, in proportion to new data.
@@ -33,73 +14,6 @@ package enum EvictionPace {
 
 // Each turn evicts for a bounded time before the limit is reached. A write evicts only if that was not enough.
 extension Evictor {
-    // MARK: Before a write
-
-    /// Evicts for a write of about `bytes` while the keys are above the limit, and says whether the write may run.
-    ///
-    /// It may run once the keys are below the limit, or once eviction has freed `bytes` plus what this core's earlier writes have added
-    /// above the limit. If the best victims are on other cores, those cores are told to evict; the write runs while the excess is at most a
-    /// 64th of the limit, and otherwise waits. So each core exceeds the limit by at most one write, even if writes store more than they
-    /// send.
-    ///
-    /// Evicting `bytes` has no time limit, since that work is proportional to the write, and a slow machine must not cause errors. A write
-    /// is refused only if nothing is left to evict. Once a turn has spent `EvictionWork.microsPerTurn` on eviction, further writes wait for
-    /// the next turn, so that the replies of this one can be sent.
-    mutating func makeRoom(
-        _ bytes: Int, patience: Patience = .forThisCore, on shard: inout Shard, locks: some KeyLocks,
-        at moment: Moment
-    ) -> Room {
-        if !pressure(of: shard).isOver { return .made }
-        var room = evictForWrite(of: bytes, patience: patience, on: &shard, locks: locks, at: moment)
-        if room == .later, patience == .none, unpaidGrowth(of: shard) <= scale / 8 { room = .made }
-        if room == .made { work.hasAdmitted = true }
-        if room == .none { (work.lackedRoomBefore, work.lackedRoomAt) = (work.lackedRoomAt, moment.instant) }
-        return room
-    }
-
-    /// The part of the excess that this core's writes have added.
-    func unpaidGrowth(of shard: borrowing Shard) -> Int {
-        min(
-            pressure(of: shard).excess,
-            max(0, work.unpaid + shard.usedBytes(of: scope) - work.usedBytesBefore))
-    }
-
-    private mutating func evictForWrite(
-        of bytes: Int, patience: Patience, on shard: inout Shard, locks: some KeyLocks, at moment: Moment
-    ) -> Room {
-        guard settings.policy != .noEviction else { return .none }
-        let (slice, mayWait) = (Cycles.ticks(micros: EvictionWork.microsPerTurn), patience != .none)
-        if mayWait, work.cyclesThisTurn > slice { return .later }
-        surveyIfDue(&shard, isEvicting: true, at: moment)
-        let unpaid = patience == .forAllCores ? pressure(of: shard).excess : unpaidGrowth(of: shard)
-        let instant = moment.instant
-        let wanted = min(pressure(of: shard).excess, bytes + unpaid)
-        let othersHaveKeys = coreCount > 1 && others.evictable > 0
-        var choice = Choice()
-        if othersHaveKeys, mayWait || unpaid <= scale / 64,
-            instant.nanoseconds(since: work.waitingSince ?? instant) < EvictionWork.patienceNanos
-        {
-            // A write does not evict a large key; only `payDebt` does. Otherwise large keys would be evicted sooner on the cores that get
-            // the most writes.
-            choice = Choice(
-                score: barScore(on: shard, at: moment.now), bytesMax: max(bytes, scale / 256))
-        }
-        let cycles = mayWait && unpaid > bytes ? slice : .max
-        let freed = evict(atLeast: wanted, within: cycles, choice, from: &shard, locks: locks, at: moment.now)
-        let isNear = pressure(of: shard).excess + bytes <= scale / 64
-        if isNear { work.waitingSince = nil }
-        if freed.bytes >= wanted { return .made }
-        // The time is over, or the remaining candidates are locked by a transaction, or have yet to be found.
-        if !freed.isExhausted { return .later }
-        guard othersHaveKeys else { return .none }
-        // A write does not wait for ever for cores that report evictable keys and evict none.
-        if !isNear, work.stalledMillis(at: instant) > EvictionWork.waitMillisMax { return .none }
-        dealExcess(of: shard, at: instant)
-        if isNear { return .made }
-        work.waitingSince = work.waitingSince ?? instant
-        return .later
-    }
-
     // MARK: Ahead of the limit
 
     /// Bytes that have come in since the last slice.
@@ -116,15 +30,11 @@ extension Evictor {
         keepsDebts: Bool = false,
         at moment: Moment
     ) {
+        // Keys join a group when its rules have changed.
+        book(shard, isWritten: scope == .all || !shard.isRecountingGroups)
         let (pressure, instant, growth) = (pressure(of: shard), moment.instant, growth(of: shard))
         work.noteExceeding(pressure.isOver, at: instant)
-        defer {
-            // Keys that join a group because its rules have changed are not charged to writes, but those still owe what they owed before.
-            let isCharged = scope == .all || !shard.isRecountingGroups || work.hasAdmitted
-            let unpaid = min(unpaidGrowth(of: shard), isCharged ? .max : work.unpaid)
-            forgetGrowth(of: shard)
-            work.unpaid = unpaid
-        }
+        defer { forgetGrowth(of: shard) }
         guard settings.policy != .noEviction else { return dropDebts() }
         followHistory(on: &shard)
         let ahead = pressure.counting(committed: committed)
@@ -135,10 +45,7 @@ extension Evictor {
         let most = keepsDebts ? .max : ahead.used - MemoryPressure.floor(of: ahead.limit)
         dealPending(atMost: most)
         let dealsExcess = pressure.isOver && pace != .onDemand
-        if dealsExcess {
-            work.note(excess: pressure.excess, at: instant)
-            dealExcess(of: shard, at: instant)
-        }
+        if dealsExcess { dealExcess(of: shard, at: instant) }
         // The key that was written last is not evicted in this turn, so that its writer can read it back. `volatile-ttl` is the exception,
         // since it must evict the key that expires first.
         let sparesNewest = growth > 0 && settings.policy != .volatileTTL
@@ -165,7 +72,7 @@ extension Evictor {
         guard debt > 0 else { return true }
         var choice = Choice(sparesNewest: sparingNewest)
         // A script may have locked the whole shard, and then every turn would search in vain.
-        if shared.isStuck(id) { choice.skippedMax = 1 }
+        if work.isStuck { choice.skippedMax = 1 }
         if coreCount > 1 {
             (choice.score, choice.portion) = (barScore(on: shard, at: now), shared.terms.portion)
         }
@@ -176,7 +83,7 @@ extension Evictor {
         let needed = max(1, wanted * VictimSizes.one / yield)
         let freed = evict(
             atLeast: needed, within: settings.evictionCycles, choice, from: &shard, locks: locks, at: now)
-        shared.setStuck(freed.isStuck, id)
+        work.isStuck = freed.isStuck
         let isPaid = freed.counted >= needed || freed.bytes >= choice.freedBytesMax
         let paid = isPaid ? wanted : min(wanted, freed.counted * yield / VictimSizes.one)
         work.pending = max(work.pending - (freed.bytes - paid), -scale / 64)
@@ -196,14 +103,13 @@ extension Evictor {
 
     /// Nothing has to be evicted any more.
     mutating func dropDebts() {
-        (work.pending, work.isBehind) = (0, false)
+        (work.pending, work.isBehind, work.isStuck) = (0, false, false)
         if case let debt = shared.debt(of: id), debt > 0 {
-            shared.setStuck(false, id)
             shared.settle(debt, of: id)
         }
     }
 
-    private func barScore(on shard: borrowing Shard, at now: UnixMillis) -> UInt64 {
+    func barScore(on shard: borrowing Shard, at now: UnixMillis) -> UInt64 {
         guard let bar = shared.terms.bar else { return 0 }
         return shard.score(of: bar, in: scope, at: now)
     }
@@ -223,7 +129,7 @@ extension Evictor {
     // MARK: Evicting
 
     /// Which keys a run of eviction takes.
-    private struct Choice {
+    struct Choice {
         /// Keys with a lower score are not evicted.
         var score: UInt64 = 0
         /// The run ends when it meets a victim that is larger than this.
@@ -233,22 +139,28 @@ extension Evictor {
         /// The run ends when it has freed so many bytes, however few of them count for the debt.
         var freedBytesMax = Int.max
         var sparesNewest = false
+        /// Larger keys are skipped.
+        var sparesAbove = Int.max
         var skippedMax = EvictionWork.skippedMax
     }
 
     /// Evicts until the victims count for `bytes`, or until `cycles` have passed (`.max` for no limit). Locked keys are skipped.
-    /// `isExhausted` means that no key is left that `choice` allows, and `isStuck` that all candidates were locked.
-    private mutating func evict(
+    /// `isExhausted` means that no key is left that `choice` allows, `isStuck` that all candidates were locked, and `isSearching` that
+    /// the next one has yet to be found.
+    mutating func evict(
         atLeast bytes: Int, within cycles: UInt64, _ choice: Choice, from shard: inout Shard,
         locks: some KeyLocks, at now: UnixMillis
-    ) -> (keys: Int, bytes: Int, counted: Int, isExhausted: Bool, isStuck: Bool) {
+    ) -> (keys: Int, bytes: Int, counted: Int, isExhausted: Bool, isStuck: Bool, isSearching: Bool) {
+        book(shard)
+        defer { book(shard) }
         let (began, before, hasLocks) = (Cycles.now(), shard.usedBytes(of: scope), !locks.isIdle)
         var (keys, skipped, counted, used) = (0, 0, 0, before)
-        var isExhausted = false
+        var (isExhausted, isSearching) = (false, false)
         while counted < bytes, before - used < choice.freedBytesMax {
             let search = shard.searchVictim(in: scope, scoring: choice.score, at: now)
             if case .unfinished = search {
                 if Cycles.now() &- began >= min(cycles, Cycles.ticks(micros: EvictionWork.microsPerTurn)) {
+                    isSearching = true
                     break
                 }
                 continue
@@ -259,7 +171,9 @@ extension Evictor {
                 isExhausted = true
                 break
             }
-            let isSpared = choice.sparesNewest && shard.isNewest(victim)
+            let isSpared =
+                choice.sparesNewest && shard.isNewest(victim)
+                || choice.sparesAbove < .max && shard.bytes(of: victim.id) > choice.sparesAbove
             if isSpared, shard.evictableCount(of: scope) == 1 {
                 isExhausted = true
                 break
@@ -279,7 +193,9 @@ extension Evictor {
         work.cyclesThisTurn &+= spent
         work.surveyed.evicted += keys
         if keys > 0 { output.requests.append(.evicted(cycles: spent)) }
-        return (keys, freed, max(0, counted), isExhausted, keys == 0 && skipped > choice.skippedMax)
+        return (
+            keys, freed, max(0, counted), isExhausted, keys == 0 && skipped > choice.skippedMax, isSearching
+        )
     }
 
     /// The one place where eviction removes a key. The shard records it for the AOF, replicas and watchers.

@@ -49,13 +49,14 @@ package struct Evictor {
         work.surveyed = SurveyStamp()
         guard scale == 0 else { return readTotals() }
         work.noteExceeding(false, at: instant)
+        shared.pay(0, atLeastUpTo: shared.added)
         dropDebts()
     }
 
     /// Starts measuring growth from the present size, so that the existing data causes no debt.
     mutating func forgetGrowth(of shard: borrowing Shard) {
         (work.usedBytesBefore, work.freedThisTurn, work.cyclesThisTurn) = (shard.usedBytes(of: scope), 0, 0)
-        (work.unpaid, work.hasAdmitted) = (0, false)
+        work.bookedBytes = work.usedBytesBefore
     }
 
     // MARK: The totals
@@ -87,8 +88,6 @@ package struct Evictor {
     mutating func publish(_ shard: borrowing Shard) {
         guard coreCount > 1 else { return }
         var actual = MemoryUse(used: shard.usedBytes(of: scope) + bytesBesideKeys)
-        // Other cores may now fill the room that this one has freed, so that room pays for none of its later writes.
-        work.unpaid = max(work.unpaid, work.usedBytesBefore - shard.usedBytes(of: scope))
         var step = NodeMemory.stepWithoutLimit
         if scope == .all, settings.residentLimit > 0 { actual.committed = shard.committedBytes }
         if scale > 0 || publishesKeys { actual.evictable = shard.evictableCount(of: scope) }

@@ -16,8 +16,6 @@ final class NodeEviction: Sendable {
         private let paddingBefore = SIMD8<UInt64>()
         /// Bytes that the core is to free.
         let debt = Atomic<Int>(0)
-        /// Its last attempt to pay has met only locked keys.
-        let isStuck = Atomic<Bool>(false)
         private let paddingBetween = SIMD8<UInt64>()
         /// The sum of the shares up to and including this core's, of `whole`.
         let sharesEnd = Atomic<Int>(0)
@@ -40,6 +38,8 @@ final class NodeEviction: Sendable {
     private let evictable = Atomic<Int>(0)
     /// Bytes of values on their way between two cores (RENAME), which both hold for a moment.
     let movingBytes = Atomic<Int>(0)
+    private let addedBytes = Atomic<Int>(0)
+    private let paidBytes = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
     /// Tells a core that it has a debt under a key group's limit. Nil for `maxmemory`, whose debt each core checks in every turn.
     private let bell: (bells: DebtBells, group: Int)?
@@ -70,6 +70,23 @@ final class NodeEviction: Sendable {
         if new.used != old.used { used.add(new.used - old.used, ordering: .relaxed) }
         if new.committed != old.committed { committed.add(new.committed - old.committed, ordering: .relaxed) }
         if new.evictable != old.evictable { evictable.add(new.evictable - old.evictable, ordering: .relaxed) }
+    }
+
+    // MARK: Writes above the limit
+
+    /// All bytes that writes have stored above the limit, and how many of them have been made up for. Both only grow.
+    var added: Int { addedBytes.load(ordering: .acquiring) }
+    var paid: Int { paidBytes.load(ordering: .relaxed) }
+
+    func add(_ bytes: Int) { addedBytes.add(bytes, ordering: .releasing) }
+
+    func pay(_ bytes: Int, atLeastUpTo least: Int) {
+        var old = paid
+        while case let new = min(added, max(old + bytes, least)), new > old {
+            let (isDone, found) = paidBytes.compareExchange(expected: old, desired: new, ordering: .relaxed)
+            if isDone { return }
+            old = found
+        }
     }
 
     // MARK: Shares
@@ -120,18 +137,6 @@ final class NodeEviction: Sendable {
     var owed: Int { debts.load(ordering: .acquiring) }
 
     func debt(of core: CoreID) -> Int { accounts[core.index].debt.load(ordering: .relaxed) }
-
-    func isStuck(_ core: CoreID) -> Bool { accounts[core.index].isStuck.load(ordering: .relaxed) }
-
-    func setStuck(_ isStuck: Bool, _ core: CoreID) {
-        accounts[core.index].isStuck.store(isStuck, ordering: .relaxed)
-    }
-
-    /// Whether there are debts, and no core that has one can pay it before keys are unlocked.
-    var isStuck: Bool {
-        let debtors = accounts.filter { $0.debt.load(ordering: .relaxed) > 0 }
-        return !debtors.isEmpty && debtors.allSatisfy { $0.isStuck.load(ordering: .relaxed) }
-    }
 
     /// Announces bytes that the caller then has to `charge` or `withdraw`.
     func announce(_ bytes: Int) { debts.add(bytes, ordering: .relaxed) }

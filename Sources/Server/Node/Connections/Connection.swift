@@ -48,6 +48,8 @@ struct Connection: ~Copyable {
     var order = ReplyOrder()
     /// Wraps around. The `RequestSampler` compares it with the client's writes, and then sets it to their number.
     var receiveCount: UInt16 = 0
+    /// Under a memory limit, it sends a result across cores only while fewer replies are awaited.
+    var resultWindow: UInt16 = 1
     /// The first bytes of `reply` that wait for the log, and for how much of it; 0: none do.
     var heldCount: UInt32 = 0
     var heldEnd: Int64 = 0

@@ -71,9 +71,9 @@ extension CoreState {
     }
 
     /// The request at hand, and all behind it, go on in the next turn.
-    mutating func postpone(_ index: ConnectionIndex) -> Progress {
+    mutating func postpone(_ index: ConnectionIndex, at place: Int? = nil) -> Progress {
         connections[index].flags.insert(.resuming)
-        postponed.append(connections[index].socket)
+        postponed.insert(connections[index].socket, at: min(place ?? .max, postponed.count))
         return .stopBefore
     }
 

@@ -187,7 +187,7 @@ extension CoreState {
         if let wakesBy = sampler.wakesBy { deadline = min(deadline, wakesBy) }
         if links.isResolving { deadline = min(deadline, instant.advanced(byMillis: 1)) }
         // Other cores make room for them.
-        if !postponed.isEmpty || ordering.awaitsRoom {
+        if !postponed.isEmpty {
             deadline = min(deadline, instant.advanced(byNanoseconds: 100_000))
         }
         if isStopping { deadline = min(deadline, instant.advanced(byMillis: 10)) }

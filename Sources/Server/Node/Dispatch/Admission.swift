@@ -11,32 +11,40 @@ extension CoreState {
     /// The one place that decides whether work may run. Its callers differ only in what they demand and how they report the answer.
     mutating func admit(_ demand: Demand) -> Admission {
         if let obstacle = conditions.obstacle(to: demand.flags) {
-            return error(for: obstacle).map { .refused($0) } ?? .later
+            return error(for: obstacle).map { .refused($0) } ?? .later()
         }
         if let refusal = demand.refusal { return .refused(refusal) }
         if snapshots.isWalking, demand.flags.union(demand.pausesAs ?? []).contains(.write) { weighHeld() }
         if let flags = demand.pausesAs, pause.holds(flags) { return .paused }
         // During CLIENT PAUSE, keys are evicted only for the writes that were under way when it began.
-        guard let bytes = demand.bytesOverLimit, !pause.isTimed || demand.patience == .none else {
-            return .admitted
-        }
+        guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
+        var marks = WaitingWrites.Marks()
+        guard let sender = demand.sender else { return makeRoom(for: bytes, demand, marks: &marks) }
+        let earlier = memory.takeMarks(of: sender.offset, on: shard)
+        marks = earlier ?? marks
+        let admission = makeRoom(for: bytes, demand, marks: &marks)
+        guard case .later = admission else { return admission }
+        return .later(place: memory.waiting.keep(marks, of: sender.offset, hasWaited: earlier != nil))
+    }
+
+    private mutating func makeRoom(for bytes: Int, _ demand: Demand, marks: inout WaitingWrites.Marks)
+        -> Admission
+    {
         // Such a script is refused only when it writes to a group that is full.
         for group in demand.mayWriteAnyGroup ? memory.overfullGroups(on: &shard) : []
-        where makeRoom(for: bytes, in: .group(group), patience: demand.patience) == .later {
-            return .later
+        where makeRoom(for: 0, in: .group(group), marks: &marks) == .later {
+            return .later()
         }
         for group in demand.groups {
-            let room = makeRoom(
-                for: bytes, in: .group(group), isCopy: demand.isCopy, patience: demand.patience)
+            let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy, marks: &marks)
             if room == .none, demand.isImport, memory.groups.isNearItsMax(group, on: shard) { continue }
-            guard room == .made else { return room == .later ? .later : .groupIsFull(group) }
+            guard room == .made else { return room == .later ? .later() : .groupIsFull(group) }
         }
-        var room = makeRoom(
-            for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, patience: demand.patience)
+        var room = makeRoom(for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, marks: &marks)
         if room == .none, demand.bytesToFit == 0, let group = demand.soleGroup {
             room = memory.evictOwnKeys(of: group, for: bytes, on: &shard, at: moment)
         }
-        return room == .made ? .admitted : room == .later ? .later : .lacksMemory
+        return room == .made ? .admitted : room == .later ? .later() : .lacksMemory
     }
 
     /// Whether a refusal may not hold once the client's earlier requests have run: they may free memory, or be the script that keeps the node busy.
@@ -66,7 +74,7 @@ extension CoreState {
         case .admitted: return nil
         case .refused(let error): return refuse(index, name ?? StatIndex(command), with: error)
         case .paused: return waitForEndOfPause(index, command)
-        case .later: return postpone(index)
+        case .later(let place): return postpone(index, at: place)
         case .lacksMemory: return refuse(index, StatIndex(command), with: "\(Refusal.outOfMemory)")
         case .groupIsFull(let group):
             return refuse(index, name ?? StatIndex(command), with: memory.groups.refusalOfFull(group))
@@ -165,10 +173,14 @@ extension CoreState {
     }
 
     /// The error for a script's first write if one of its groups is full for good.
-    mutating func refusalByFullGroup(_ command: CommandID, _ arguments: Arguments) -> String? {
+    /// - Parameter isJudged: the script has come from its connection earlier, and this core has evicted for it what it could.
+    mutating func refusalByFullGroup(_ command: CommandID, _ arguments: Arguments, isJudged: Bool) -> String?
+    {
         guard shard.isGroupStrained else { return nil }
         for group in groupsWritten(by: command, arguments) where memory.review(group, on: &shard) {
-            if !memory.hasKeysToEvict(in: .group(group), with: shard) {
+            if !memory.hasKeysToEvict(in: .group(group), with: shard)
+                || isJudged && memory.hasOutgrown(group, on: shard)
+            {
                 return memory.groups.refusalOfFull(group)
             }
         }

@@ -75,7 +75,7 @@ extension CoreState {
             let keys = (isQueued ? .set : command).keyIndices(in: arguments).count
             let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
             demand.bytesOverLimit = WriteCost.bytesBrought(byteCount: bytes, keys: keys)
-            demand.isCopy = isCopy(index, command)
+            (demand.sender, demand.isCopy) = (index, isCopy(index, command))
             demand.isImport = cluster.isOn && connections[index].id == cluster.routes.importClient
             if memory.groups.areEnforced, !isPrimaryLink(index) {
                 demand.groups = groupsWritten(by: command, arguments)

@@ -77,6 +77,10 @@ extension CoreState {
             joinWave(index, call, profile, owner: CoreID(core), isBehindSteps: isBehindSteps)
         } else if dividesInWave(index, call, profile, division) {
             joinWave(index, call, profile, owner: nil, isBehindSteps: isBehindSteps)
+        } else if connections[index].order.count >= connections[index].resultWindow,
+            mayOutgrowLimit(index, call)
+        {
+            return stopUntilAnswered(index)
         } else if !joinRelay(index, call, profile, verdict) {
             beginStep(index, call, profile, verdict)
         }

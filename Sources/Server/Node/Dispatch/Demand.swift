@@ -1,5 +1,6 @@
 import Commands
-import MemoryBudget
+import Hooks
+import Reactor
 
 /// What a command, a transaction, a script or a woken client asks of the node.
 struct Demand {
@@ -13,7 +14,8 @@ struct Demand {
     var bytesOverLimit: Int?
     /// The size of a large value under `noeviction`, which is let in only if it fits.
     var bytesToFit = 0
-    var patience = Patience.forThisCore
+    /// The connection that can wait for eviction.
+    var sender: ConnectionIndex?
     /// The bytes come from another node or a backup.
     var isCopy = false
     /// They come with a slot. Its former owner may have been a little above its limit.
@@ -41,7 +43,8 @@ enum Admission {
     /// It waits for the end of a pause.
     case paused
     /// It is tried again in the next turn: other cores are evicting, or a script is not overdue yet.
-    case later
+    /// - Parameter place: among the connections that are tried then; nil for the last.
+    case later(place: Int? = nil)
     /// Nothing can be evicted for it: under `maxmemory`, or in a key group.
     case lacksMemory
     case groupIsFull(Int)

@@ -1,5 +1,6 @@
 import CacheTables
 import Commands
+import MemoryBudget
 import Hooks
 import Keyspace
 import Reactor
@@ -36,6 +37,7 @@ extension CoreState {
     /// The request at hand is dispatched again inside a step.
     mutating func awaitExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: coreCount)
+        if isOverMemory { memory.waiting.noteAdmitted(index.offset) }
         block(index, for: .exclusiveStep)
         exclusive.enqueue(connections[index].socket, since: instant)
         if exclusive.stage == .idle { beginExclusiveStep() }
@@ -57,6 +59,7 @@ extension CoreState {
         }
         guard lending.borrower == .idle, lending.loans.declined.isEmpty else { return nil }
         askForShards(held)
+        if isOverMemory { memory.waiting.noteAdmitted(index.offset) }
         block(index, for: .shards)
         exclusive.enqueueFirst(connections[index].socket, since: exclusive.beganAt)
         return .stopBefore

@@ -104,6 +104,7 @@ extension CoreState {
             || loan.shard.isGroupStrained && loan.grownBytes > memory.leastGrowthStepOfGroups
         {
             exclusive.end()
+            memory.waiting.noteGrowth()
         }
         guard loan.shard.eventClasses.rawValue != 0 else { return }
         // The fence puts them ahead of the owner's next events.

@@ -76,7 +76,7 @@ extension CoreState {
 
     var mayEvict: Bool { memory.mayEvict(isPaused: keepsAllKeys) }
 
-    /// The one way to make room, before a write that may bring so many bytes: reclaims what has expired, compresses, evicts, and only then
+    /// Makes room before a connection dispatches a write of so many bytes: reclaims what has expired, compresses, evicts, and only then
     /// refuses. A client's write evicts rather than wait for compression.
     /// - Parameters:
     ///   - isCopy: the data has fitted on another node, so it waits.
@@ -84,12 +84,8 @@ extension CoreState {
     @inline(never)
     mutating func makeRoom(
         for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false, bytesToFit: Int = 0,
-        patience: Patience = .forThisCore
+        marks: inout WaitingWrites.Marks
     ) -> Room {
-        let mayWait = patience != .none
-        memory.followGrowth(of: shard)
-        // What other cores have freed within this turn decides over a refusal.
-        if scope == .all, coreCount > 1, tuning.eviction.policy == .noEviction { memory.readTotals() }
         guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
         // The keys that go are no keys of the step that runs, so their DELs must not wait in its block.
         let isCollecting = journaling.isCollecting
@@ -97,7 +93,7 @@ extension CoreState {
         defer { if isCollecting { swapCollector() } }
         let hasMoreExpired = reclaimExpired()
         guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
-        if hasMoreExpired, mayWait { return .later }
+        if hasMoreExpired, isCopy || !memory.hasKeysToEvict(in: scope, with: shard) { return .later }
         if bytesToFit > 0, compression.requestRoom(bytesToFit, at: instant) {
             tellAllCores { state in
                 state.compression.expectWrite(of: bytesToFit, at: state.instant)
@@ -107,7 +103,7 @@ extension CoreState {
         if isCopy || !memory.hasKeysToEvict(in: scope, with: shard),
             compression.isFreeingMemory(of: shard, in: scope)
         {
-            return mayWait || memory.isFarOver(scope, on: shard) ? .later : .made
+            return .later
         }
         if bytesToFit > 0, !pressure.isOver { return .none }
         if replication.importMode.isOn { return .none }
@@ -121,10 +117,44 @@ extension CoreState {
             followTime(to: Cycles.now())
         }
         return memory.makeRoom(
-            bytes, in: scope, patience: patience, on: &shard, locks: ordering.locks, at: moment)
+            bytes, in: scope, marks: &marks, mayEvict: !hasMoreExpired, on: &shard, locks: ordering.locks,
+            at: moment)
+    }
+
+    /// On the owner, right before a write runs: whether a limit lets it. It never waits, and evicts nothing for a plain write.
+    @inline(never)
+    mutating func hasRoom(for growth: WriteGrowth, in scope: KeyScope) -> Bool {
+        guard isOverLimit(of: scope, with: 0) else { return true }
+        let canEvict = !replication.importMode.isOn && memory.hasKeysToEvict(in: scope, with: shard)
+        if canEvict, growth == .asSent { return true }
+        let isCollecting = journaling.isCollecting
+        if isCollecting { swapCollector() }
+        defer {
+            if isCollecting { swapCollector() }
+            performMemoryActions()
+            followTime(to: Cycles.now())
+        }
+        let hasMoreExpired = reclaimExpired()
+        if scope == .all, memory.needsClientCount(at: instant) { countClientBytes() }
+        guard isOverLimit(of: scope, with: 0) else { return true }
+        // Reserves have to be known as they are now.
+        if memory.groups.isInUse { memory.rotate(on: &shard, at: instant) }
+        if !replication.importMode.isOn, memory.hasKeysToEvict(in: scope, with: shard) {
+            return growth == .asSent
+                || memory.keepSize(
+                    in: scope, isResult: growth == .result, on: &shard, locks: ordering.locks, at: now)
+        }
+        if hasMoreExpired || compression.isFreeingMemory(of: shard, in: scope) {
+            return growth == .asSent || !memory.isFarOver(scope, on: shard)
+        }
+        memory.noteRefusal(in: scope, at: instant)
+        return false
     }
 
     private mutating func isOverLimit(of scope: KeyScope, with bytes: Int) -> Bool {
+        memory.followGrowth(of: shard)
+        // What other cores have freed within this turn decides over a refusal.
+        if scope == .all, coreCount > 1, tuning.eviction.policy == .noEviction { memory.readTotals() }
         guard case .group(let group) = scope else {
             return tuning.maxMemory > 0 && (pressure.isOver || pressure.used + bytes > tuning.maxMemory)
         }

@@ -1,4 +1,5 @@
 import Commands
+import MemoryBudget
 import Durability
 import Hooks
 import Keyspace
@@ -41,7 +42,8 @@ extension CoreState {
         if FunctionLoader.addsCode(call.arguments), isOverMemory, !isPrimaryLink(index),
             !call.flags.contains(.holdsKeys)
         {
-            let room = makeRoom(for: call.arguments.byteCount)
+            var marks = WaitingWrites.Marks()
+            let room = makeRoom(for: call.arguments.byteCount, marks: &marks)
             if room == .none { throw ScriptError("\(Refusal.outOfMemory)") }
         }
         let change = try functionLoader.change(for: call.arguments, isRepeated: isPrimaryLink(index))

@@ -211,10 +211,7 @@ extension CoreState {
             let keys = call.command.keyIndices(in: call.arguments)
             demand.groups = memory.groups.limitedGroups(of: keys, in: call.arguments, on: shard)
             demand.mayWriteAnyGroup = request.script.reach != .declared && !call.flags.contains(.holdsKeys)
-            let core = request.keyCount > 0 ? owner(of: call.arguments[3]) : id
-            if exclusive.isServing || !fits(on: core, request, call.arguments) {
-                demand.patience = .forAllCores
-            }
+            if !call.flags.contains(.holdsKeys) { demand.sender = index }
         }
         let isInTransaction = call.flags.contains(.holdsKeys)
         let admission = admit(demand)
@@ -224,7 +221,7 @@ extension CoreState {
         case .admitted, .groupIsFull: return nil
         case .refused(let error): throw ScriptError(error)
         case .paused: return waitForEndOfPause(index, call.command)
-        case .later: return isInTransaction ? nil : postpone(index)
+        case .later(let place): return isInTransaction ? nil : postpone(index, at: place)
         // A transaction that had room when it began runs to its end.
         case .lacksMemory where isInTransaction && connections[index].transaction?.lacksMemory == false:
             return nil

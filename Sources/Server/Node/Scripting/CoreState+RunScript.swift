@@ -46,14 +46,28 @@ extension CoreState {
         -> Bool
     {
         var request = request
-        guard mayRunWithoutLock(request, arguments), makeRoom(for: &request, arguments, mayWait: true) else {
+        guard mayRunWithoutLock(request, arguments) else {
             launch(
                 holdShards(for: (request, RequestCopy(arguments)), on: id, shards: ShardSet(id)),
                 isDirect: true)
             return false
         }
+        judge(&request, arguments)
         followTime(to: Cycles.now())
         return runScript(request, arguments, under: nil, replying: replying)
+    }
+
+    /// Runs the script for which a hold has got its shards.
+    mutating func beginScript(under hold: Hold) {
+        guard var request = hold.script?.request, let copy = hold.script.take()?.arguments else {
+            preconditionFailure("the hold is for a script")
+        }
+        let place = hold.step?.part(of: id).place
+        ordering.locks.setUnused(true, place)
+        judge(&request, copy.arguments)
+        ordering.locks.setUnused(false, place)
+        followTime(to: Cycles.now())
+        runScript(request, copy.arguments, under: hold, replying: .later)
     }
 
     /// Whether a script of this shard could take what it needs at once, should it have to stop halfway.
@@ -91,24 +105,12 @@ extension CoreState {
     mutating func lockOwnShard(
         for hold: Hold, of client: SocketID, at time: RequestTime, only keys: [Locks.Key]? = nil
     ) {
-        let holds = queueOnOwnShard(hold, of: client, only: keys)
-        precondition(holds, "a script without a lock runs only while nobody holds what it needs")
-        beginHolding(hold, at: time)
-    }
-
-    /// Gives a hold its place in this shard's lock table. Returns whether it has its keys at once. `beginHolding` follows when it has.
-    mutating func queueOnOwnShard(_ hold: Hold, of client: SocketID, only keys: [Locks.Key]?) -> Bool {
         let part = Part(core: id, keyIndices: keys == nil ? nil : [])
         let step = Step(
             .hold(hold), parts: [part], isWrite: true, origin: id, at: now, answering: (client, 0, .v2))
         let (place, holds) = ordering.locks.announce(step, keys: keys)
         (part.place, hold.step) = (place, step)
-        return holds
-    }
-
-    mutating func beginHolding(_ hold: Hold, at time: RequestTime) {
-        guard let step = hold.step else { preconditionFailure("a hold is queued before it begins") }
-        let part = step.parts[0]
+        precondition(holds, "a script without a lock runs only while nobody holds what it needs")
         (part.state, hold.time) = (.holding, time)
         _ = step.handle(.answered(.done), on: id)
         part.looked = time.now

@@ -204,7 +204,9 @@ extension CoreState {
             throw ScriptError(error)
         }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
-        if !run.request.script.flags.contains(.allowOOM), let error = refusalByFullGroup(command, words) {
+        if !run.request.script.flags.contains(.allowOOM),
+            let error = refusalByFullGroup(command, words, isJudged: run.request.needsMemory)
+        {
             throw ScriptError(error)
         }
         if run.isLong, !node.scripting.running.beginWriting(on: id.index) {

@@ -70,9 +70,10 @@ extension CoreState {
         _ verdict: Dependencies.Verdict
     ) -> Bool {
         guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
-        let isJudged = mayOutgrowLimit(index, call)
-        // A batch is judged by `maxmemory` alone.
-        if isJudged, !groupsWritten(by: call.command, call.arguments).isEmpty { return false }
+        let result =
+            mayOutgrowLimit(index, call) ? call.command.grownKeyIndices(in: call.arguments).first : nil
+        // The results that arrive in one visit are stored on one verdict, and together they could take many times a group's limit.
+        if result != nil, !groupsWritten(by: call.command, call.arguments).isEmpty { return false }
         if verdict != .now { launchLockingWave() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
         while !ordering.relay.append(
@@ -82,7 +83,10 @@ extension CoreState {
             launchRelay()
         }
         if !ordering.relay.isEmpty { statistics.counters.multiShardCalls += 1 }
-        if isJudged { ordering.relay.judgeLast() }
+        if let result {
+            ordering.relay.judgeLast(
+                on: owner(of: call.arguments[result]), in: call.databaseOfResult)
+        }
         if let account = replyAccount(index) { ordering.relay.chargeLast(to: account) }
         let ticket = awaitPlace(index, for: call)
         ordering.relay.noteAsker(connections[index].socket, ticket: ticket)

@@ -140,7 +140,8 @@ extension CoreState {
     /// Stores what was decided for this shard. Where there is no room for something, nothing of it stays.
     private mutating func storeWrites(_ part: Part, of call: borrowing Call, _ step: Step) -> Outcome {
         part.stores = 0
-        if step.needsMemory, part.hasResult, !lending.isHolding { part.refusal = refusalOfResult(of: step) }
+        let isJudged = step.needsMemory && part.hasResult && !lending.isHolding
+        if isJudged { part.refusal = refusalOfResult(of: call.command, call.arguments) }
         guard part.refusal == nil else { return .noRoom }
         for write in part.writes {
             guard case .store = write.change else { continue }
@@ -149,6 +150,9 @@ extension CoreState {
                 return .noRoom
             }
             part.stores? += 1
+        }
+        if isJudged {
+            part.resultWindow = resultWindow(after: call.command, call.arguments, in: call.databaseOfResult)
         }
         return .done
     }
@@ -201,6 +205,10 @@ extension CoreState {
         case .relay(let relay):
             relay.releaseCharges()
             guard let error = step.busyError else {
+                if relay.batch.hasJudgedResults(on: 0) || relay.batch.hasJudgedResults(on: 1) {
+                    let window = step.resultWindow
+                    for asker in relay.askers { openResultWindow(of: asker.client, to: window) }
+                }
                 replyToMembers(of: relay.batch, relay.askers)
                 return ordering.relay.recycle(relay)
             }
@@ -211,6 +219,7 @@ extension CoreState {
         case .planned(let command, let planning):
             let moved = step.parts.reduce(0) { $0 + $1.bytesMoved }
             if moved > 0 { node.memory.endMove(of: moved) }
+            if step.needsMemory { openResultWindow(of: step.client.socket, to: step.resultWindow) }
             let bytes = planning.reply
             if !refuses(command, of: step, &reply) {
                 reply.raw(bytes.span.raw)

@@ -128,11 +128,6 @@ extension CoreState {
     private mutating func run(_ round: Round, of step: Step) {
         let part = step.part(of: id)
         precondition(part.state == .holding, "a part runs while it holds its keys")
-        if step.needsMemory, round == .store || round == .apply, part.stores == nil, part.hasResult,
-            waitsForRoom(step, toReceive: .run(round))
-        {
-            return
-        }
         attributeWrites(to: step.client.socket, on: step.origin)
         let began = Cycles.now()
         let isRefused = round == .first && step.work.writesAtOnce && step.settle(.runs) == .isRefused
@@ -173,10 +168,6 @@ extension CoreState {
             switch grant {
             case .call(let next) where next.part(of: id).state == .refused: ended.append(next)
             case .call(let next):
-                if let hold = next.work.hold, hold.roomIn != nil {
-                    awaitRoom(under: hold)
-                    continue
-                }
                 arrive(next)
                 if next.dependence == .alone || next.part(of: id).isLast { ended.append(next) }
             case .request(let batch): serveWaiting(batch)
@@ -240,9 +231,7 @@ extension CoreState {
                 // Between two members the batch's keys may be evicted too, since they may be all there are.
                 ordering.locks.setUnused(isOverMemory && relay.batch.mayLoseKeys, part.place)
                 defer { ordering.locks.setUnused(false, part.place) }
-                if waitsForRoom(step, toReceive: .visit) { return }
-                terms.refusal = refusalOfResult(of: step)
-                terms.usedBytesMax = shard.usedBytes + memory.unpublishedBytesMax
+                judgeResults(of: relay.batch, like: relay.lastResults[side].member, &terms)
             }
             chooseExpiryView(for: step.flags)
             next = relay.batch.visit(
@@ -252,6 +241,9 @@ extension CoreState {
             if moved.removed > 0, tuning.maxMemory > 0 { memory.publish(shard) }
             if moved.removed > 0 { node.memory.endMove(of: moved.removed) }
             if next == .serveWaiters { serveDeferredWaiters(after: step) }
+        }
+        if relay.batch.hasJudgedResults(on: side) {
+            part.resultWindow = resultWindow(after: relay.lastResults[side], of: relay.batch)
         }
         // This core's notifications must reach a third core before the reply does.
         if coreCount > 2, !isUnobserved { requestFence() }

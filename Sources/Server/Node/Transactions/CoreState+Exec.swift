@@ -54,7 +54,7 @@ extension CoreState {
                 demand.bytesOverLimit = transaction.commands.body.requests.byteCount
                 demand.groups = groupsWritten(by: 0..<transaction.count, in: transaction.commands.body)
             }
-            if transaction.runsScripts { (demand.patience, demand.mayWriteAnyGroup) = (.forAllCores, true) }
+            (demand.sender, demand.mayWriteAnyGroup) = (index, transaction.runsScripts)
         }
         let admission = admit(demand)
         if dependsOnEarlierRequests(admission, of: index) { return stopUntilAnswered(index) }
@@ -135,8 +135,7 @@ extension CoreState {
         let busyError = step.busyError
         if let request = hold.script?.request {
             if let busyError { return refuse(request, under: hold, with: busyError) }
-            if !beginScript(under: hold, mayWait: step.parts.count == 1) { ordering.roomWaits.append(hold) }
-            return
+            return beginScript(under: hold)
         }
         guard let transaction = hold.transaction else {
             precondition(

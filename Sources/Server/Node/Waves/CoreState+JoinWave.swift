@@ -21,7 +21,6 @@ extension CoreState {
     @inline(__always)
     mutating func beginWave() {
         if !ordering.waves.members.isEmpty { releaseWaveMembers() }
-        if ordering.awaitsRoom { serveRoomWaits() }
     }
 
     private mutating func releaseWaveMembers() {

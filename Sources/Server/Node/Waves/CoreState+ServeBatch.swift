@@ -83,7 +83,7 @@ extension CoreState {
     {
         if mayWait, !ordering.locks.isIdle, waitsForLock(at: index, &body, of: origin) { return false }
         return !body.requests[index].needsMemory || !isOverMemory
-            || makeRoom(at: index, &body, of: origin, mayWait: mayWait)
+            || judgeWrite(at: index, &body)
     }
 
     /// EXEC, WATCH or a script.

@@ -15,13 +15,6 @@ struct OrderingState: ~Copyable {
 
     /// Who may touch this shard's keys, and in which order.
     var locks = Locks()
-    /// Writes that wait for other cores to evict, oldest first. A hold keeps the keys of each, or the shard for a script.
-    var roomWaits: [Hold] = []
-    /// Steps that hold their keys and wait likewise, each with the message that makes it store.
-    var stepsAwaitingRoom: [(StepMessage, Step)] = []
-    /// Since when other cores have had to evict for every script of this one.
-    var scriptsWaitSince: Instant?
-    var awaitsRoom: Bool { !roomWaits.isEmpty || !stepsAwaitingRoom.isEmpty }
     /// This shard is counted in `MultiWrites` as nearly full.
     var isNearlyFull = false
     var holds: TimeHolds

@@ -27,8 +27,6 @@ final class Part: @unchecked Sendable {
     var mark: UInt64 = 0
     /// The time of the step's fence. Without one, when it got its keys.
     var looked = UnixMillis(rawValue: 0)
-    /// Set while it waits for other cores to evict.
-    var awaitsRoomSince: Instant?
     var hasFenceTime = false
     /// Keeps the shard's keys from expiring after `looked`, until the part releases its own.
     var timeHold: TimeHold?
@@ -56,6 +54,8 @@ final class Part: @unchecked Sendable {
     /// Whether `writes` stores a value; and the error if a memory limit has left no room for it.
     var hasResult: Bool { writes.contains { if case .store = $0.change { true } else { false } } }
     var refusal: String?
+    /// How many results like the one that it has stored a connection may have on their way.
+    var resultWindow = Int.max
     /// Of a `RelayBatch`: its keys and hash fields that active expiry has removed, and that the journal has not got yet.
     var expired: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
     /// Its `RelayBatch` does not come back: it has released its keys without being told.

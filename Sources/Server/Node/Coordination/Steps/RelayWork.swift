@@ -12,6 +12,9 @@ final class RelayWork {
     let readySides = Atomic<Int>(0)
     /// The client and the reply ticket of each member.
     var askers: [(client: ClientID, ticket: UInt32)] = []
+    typealias Result = (member: Int, database: DatabaseIndex)
+    /// By side: the last member that stores a result there under a memory limit.
+    var lastResults = [Result](repeating: (0, DatabaseIndex(number: 0)), count: 2)
     /// One for each series of members with the same account.
     fileprivate var charges: [ReplyCharge] = []
 
@@ -58,7 +61,11 @@ struct OpenRelay: ~Copyable {
         next.batch.limitLast(by: next.charges[next.charges.count - 1])
     }
 
-    mutating func judgeLast() { next.batch.judgeLast() }
+    /// The latest command stores a result on this core.
+    mutating func judgeLast(on core: CoreID, in database: DatabaseIndex) {
+        next.batch.judgeLast()
+        next.lastResults[next.batch.cores.first == core.index ? 0 : 1] = (next.batch.count - 1, database)
+    }
 
     mutating func noteAsker(_ client: ClientID, ticket: UInt32) {
         next.askers.append((client, ticket))
@@ -77,6 +84,7 @@ struct OpenRelay: ~Copyable {
         let isSmall = call.batch.capacity <= 2048
         guard pool.count < (isSmall ? Self.pooledMax.small : Self.pooledMax.any) else { return }
         call.batch.reset()
+        for side in 0..<2 { call.lastResults[side].member = 0 }
         call.readySides.store(0, ordering: .relaxed)
         call.askers.removeAll(keepingCapacity: true)
         pool.append(call)

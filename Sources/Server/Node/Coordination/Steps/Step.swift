@@ -91,6 +91,7 @@ final class Step: @unchecked Sendable {
         laterParts = later.isEmpty ? nil : Dictionary(later.map { (parts[$0].core, $0) }) { old, _ in old }
     }
 
+    var resultWindow: Int { parts.reduce(.max) { min($0, $1.resultWindow) } }
     var hasBlock: Bool { !audience.isEmpty }
     var isDoneInFirstRound: Bool { dependence == .alone || dependence == .independent }
     /// It will read after its first round, so nothing may expire in between.

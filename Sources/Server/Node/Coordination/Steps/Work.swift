@@ -108,10 +108,6 @@ final class Hold {
     /// A long script has given up the shards, and kept these keys.
     var lockedKeys: Set<LockKey>?
     var hasScriptWritten = false
-    /// Set if it only keeps a write waiting until there is room: the write's key groups, and `Shard.keyGroupGeneration` of their numbers.
-    var roomIn: (groups: [Int], generation: Int)?
-    /// Since when such a hold has had its keys.
-    var heldSince = Instant.past
 
     init(_ shards: ShardSet, for transaction: Transaction? = nil) {
         (self.shards, self.transaction) = (shards, transaction)

@@ -1,0 +1,190 @@
+import Buffers
+import Commands
+import Hooks
+import Keyspace
+import MemoryBudget
+import Reactor
+import Scripting
+import Service
+import Wire
+
+/// How much a write can store.
+enum WriteGrowth {
+    /// About its request, whose bytes are in memory already.
+    case asSent
+    /// Far more, as SETBIT or a script can.
+    case unbounded
+    /// A result that is made of other cores' keys.
+    case result
+}
+
+/// Why an owner refuses a write. It cannot make one wait, since the write may hold the very keys that eviction needs.
+enum MemoryRefusal {
+    case nodeIsFull
+    case groupIsFull(Int)
+}
+
+// A write that runs later than it was admitted, or on another core, is judged again right before it runs: many may be on their way, and
+// each may grow far beyond its size.
+extension CoreState {
+    /// Whether the core that runs a client's writes has to judge them again.
+    @inline(__always)
+    func judgesMemory(of index: ConnectionIndex) -> Bool {
+        (tuning.maxMemory > 0 || memory.groups.areEnforced)
+            && connections[index].flags.isDisjoint(with: [.executing, .primaryLink])
+    }
+
+    @inline(__always)
+    func needsMemory(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
+        judgesMemory(of: index) && commands.profile(of: call.command).flags.contains(.denyOOM)
+            && !isCopy(index, call.command)
+    }
+
+    /// Whether a command may store far more than it sends, under a limit. It then does not travel where nothing can be evicted for it.
+    @inline(__always)
+    func mayOutgrowLimit(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
+        needsMemory(index, call) && mayOutgrowRequest(call.command, call.arguments)
+    }
+
+    /// Besides the commands that always may, those that append to a value do: a compressed one is unpacked for that.
+    @inline(__always)
+    func mayOutgrowRequest(_ command: CommandID, _ arguments: Arguments) -> Bool {
+        command.mayOutgrowRequest
+            || compression.isInUse && (command == .append || Self.extendsItem(command, arguments))
+    }
+
+    private func mayOutgrow(_ requests: Range<Int>, in body: borrowing HopBatch.Body) -> Bool {
+        for index in requests {
+            let request = body.requests[index]
+            if mayOutgrowRequest(request.command, body.arguments(of: request)) { return true }
+        }
+        return false
+    }
+
+    func groupsWritten(by requests: Range<Int>, in body: borrowing HopBatch.Body) -> [Int] {
+        var groups: [Int] = []
+        for index in requests {
+            let request = body.requests[index]
+            guard commands.profile(of: request.command).flags.contains(.denyOOM) else { continue }
+            for group in groupsWritten(by: request.command, body.arguments(of: request))
+            where !groups.contains(group) {
+                groups.append(group)
+            }
+        }
+        return groups
+    }
+
+    /// - Parameter soleGroup: the group that gets all of its `bytes`, if there is one.
+    private mutating func refusal(
+        of growth: WriteGrowth, in groups: [Int], soleGroup: Int? = nil, bytes: Int = 0
+    ) -> MemoryRefusal? {
+        for group in groups where !hasRoom(for: growth, in: .group(group)) { return .groupIsFull(group) }
+        if hasRoom(for: growth, in: .all) { return nil }
+        guard let soleGroup, !memory.hasKeysToEvict(in: .all, with: shard),
+            growth == .asSent || !memory.isFarOver(.all, on: shard)
+        else {
+            return .nodeIsFull
+        }
+        let brought = WriteCost.bytesBrought(byteCount: bytes, keys: 1)
+        return memory.evictOwnKeys(of: soleGroup, for: brought, on: &shard, at: moment) == .none
+            ? .nodeIsFull : nil
+    }
+
+    private func error(for refusal: MemoryRefusal) -> String {
+        if case .groupIsFull(let group) = refusal {
+            memory.groups.refusalOfFull(group)
+        } else {
+            "\(Refusal.outOfMemory)"
+        }
+    }
+
+    /// A limit is passed when a write of a batch is about to run. False if the write is refused. A share of a divided transaction cannot
+    /// be, since the other shards run theirs.
+    @inline(never)
+    mutating func judgeWrite(at index: Int, _ body: inout HopBatch.Body) -> Bool {
+        let (request, group) = (body.requests[index], body.group(at: index))
+        let found = refusal(
+            of: mayOutgrow(group, in: body) ? .unbounded : .asSent, in: groupsWritten(by: group, in: body),
+            soleGroup: request.attachment == nil
+                ? soleGroupWritten(by: request.command, body.arguments(of: request)) : nil,
+            bytes: Int(request.length))
+        guard let found, !request.asker.isShare else { return true }
+        if Self.removesItemOnFailure(request.command, body.arguments(of: request)) {
+            body.requests[index].command = .mcalter
+            return true
+        }
+        refuse(at: index, &body, with: error(for: found))
+        return false
+    }
+
+    /// Before a script runs. Its first write to a full group is refused, if it gets there.
+    mutating func judge(_ script: inout ScriptRequest, _ arguments: Arguments) {
+        guard script.needsMemory, isOverMemory else { return }
+        var groups = memory.groups.limitedGroups(
+            of: script.command.keyIndices(in: arguments), in: arguments, on: shard)
+        if script.script.reach != .declared { groups += memory.overfullGroups(on: &shard) }
+        for group in groups { _ = hasRoom(for: .unbounded, in: .group(group)) }
+        if !hasRoom(for: .unbounded, in: .all) { script.lacksMemory = true }
+    }
+
+    // MARK: Results across cores
+    //
+    // They lock their destinations while they queue, and those may be all that could be evicted. So a connection sends one at first, and
+    // then as many as would fit if they were as large as the last.
+
+    /// The error for a result that does not fit.
+    mutating func refusalOfResult(of command: CommandID, _ arguments: Arguments) -> String? {
+        guard isOverMemory else { return nil }
+        let found = refusal(
+            of: .result, in: groupsWritten(by: command, arguments),
+            soleGroup: soleGroupWritten(by: command, arguments))
+        return found.map { error(for: $0) }
+    }
+
+    /// Before a visit of a relay. None of its results goes to a limited group.
+    mutating func judgeResults(
+        of batch: borrowing RelayBatch, like member: Int, _ terms: inout RelayBatch.Terms
+    ) {
+        terms.refusal = refusalOfResult(of: batch.command(at: member), batch.arguments(at: member))
+        terms.usedBytesMax = shard.usedBytes + memory.unpublishedBytesMax
+    }
+
+    mutating func resultWindow(after result: RelayWork.Result, of batch: borrowing RelayBatch) -> Int {
+        resultWindow(
+            after: batch.command(at: result.member), batch.arguments(at: result.member), in: result.database)
+    }
+
+    /// On the owner, after it has stored a result: how many such results may be on their way.
+    mutating func resultWindow(after command: CommandID, _ arguments: Arguments, in database: DatabaseIndex)
+        -> Int
+    {
+        guard let place = command.grownKeyIndices(in: arguments).first else { return .max }
+        let key = arguments[place]
+        // At a time at which nothing has expired, so that looking removes nothing.
+        let entry = shard.find(key, shard.hash(key), in: database, at: UnixMillis(rawValue: 1), .peek)
+        return memory.resultWindow(
+            ofBytes: entry.map { shard.bytes(of: $0) } ?? 0, in: groupsWritten(by: command, arguments),
+            on: shard)
+    }
+
+    /// On the origin, with the reply to a result. The window at most doubles with each round trip.
+    mutating func openResultWindow(of client: SocketID, to most: Int) {
+        guard isCurrent(client) else { return }
+        connections[client.index].resultWindow = UInt16(
+            clamping: min(most, Int(connections[client.index].resultWindow) + 1))
+    }
+}
+
+extension Call {
+    /// COPY may name another one.
+    var databaseOfResult: DatabaseIndex {
+        guard command == .copy else { return database }
+        for place in (3..<max(3, arguments.count - 1)).reversed() where arguments[place].spells("db") {
+            guard let number = Decimal.parse(arguments[place + 1]),
+                (0..<Int64(databaseCount)).contains(number)
+            else { break }
+            return DatabaseIndex(number: Int(number))
+        }
+        return database
+    }
+}

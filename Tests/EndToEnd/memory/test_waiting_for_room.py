@@ -1,0 +1,49 @@
+"""A write waits only for what writes have added above a limit, and holds no lock meanwhile."""
+
+import random
+
+import pytest
+
+from support.key_groups import groups
+from support.replication import ask, with_cores
+
+KEYS = 200_000
+REQUESTS = {
+    "computed key": [("EVAL", "return redis.call('INCR', 'queue:' .. ARGV[1])", 0, "id")],
+    "script in a transaction": [("MULTI",), ("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n"), ("EXEC",)],
+}
+
+
+@pytest.mark.parametrize("setting", [("maxmemory", "{}"), ("key-group", "pages page: max {}")], ids=lambda setting: setting[0])
+@pytest.mark.parametrize("requests", REQUESTS)
+def test_a_script_does_not_wait_for_the_excess_of_a_lowered_limit(start, setting, requests):
+    """On one core, where the count of evictions before the reply does not depend on the scheduler."""
+    node = start(with_cores(1, **{"maxmemory-policy": "allkeys-lru", "key-group": "pages page:"}))
+    with node.connect(timeout=60) as client:
+        for first in range(0, KEYS, 1000):
+            client.ask("MSET", *[word for number in range(first, first + 1000) for word in (f"page:{number}", "v" * 30)])
+        lowering = ("CONFIG", "SET", setting[0], setting[1].format(int(node.info()["used_memory"]) // 4))
+        replies = client.pipeline([lowering, *REQUESTS[requests], ("DBSIZE",)])
+    assert replies[0] == b"+OK\r\n" and replies[-2].endswith(b":1\r\n")
+    assert int(replies[-1][1:]) > KEYS * 4 // 5
+
+
+@pytest.mark.parametrize("count", [2, 8])
+@pytest.mark.parametrize("write", [("COPY", "source", "{}", "REPLACE"), ("BITOP", "NOT", "{}", "source")], ids=lambda write: write[0])
+def test_results_that_queue_for_the_same_keys_of_a_full_group_are_all_stored(start, write, count):
+    node = start(with_cores(count, **{"maxmemory-policy": "allkeys-lru", "key-group": "results result: max 2mb"}))
+    ask(node, "SET", "source", "x" * 40_000)
+    names = [f"result:{number}" for number in random.Random(1).choices(range(100), k=500)]
+    with node.connect(timeout=60) as client:
+        replies = client.pipeline([[word.format(name) for word in write] for name in names])
+    assert set(replies) == {b":1\r\n" if write[0] == "COPY" else b":40000\r\n"}
+    assert groups(node)["results"]["bytes"] < (2 << 20) * 9 // 8
+
+
+def test_large_results_behind_small_ones_do_not_overrun_a_group(start):
+    node = start(with_cores(2, **{"key-group": "results result: max 1mb"}))
+    with node.connect(timeout=60) as client:
+        client.ask("MSET", "{a}small", "x", "{b}large", "x" * 100_000)
+        client.pipeline([("COPY", "{a}small", "result:{b}", "REPLACE")] * 1000)
+        client.pipeline([("BITOP", "OR", f"result:{{b}}{number}", "{a}small", "{b}large") for number in range(300)])
+    assert groups(node)["results"]["bytes"] < (1 << 20) * 9 // 8

@@ -1,0 +1,81 @@
+import Reactor
+
+/// Judges how long requests wait under a memory limit, in a run in which nothing else delays them.
+final class WaitRecord {
+    static let fillerBytes = 300
+    /// With its name and header.
+    private static let fillerEntryBytes = 352
+    /// With this cost and the least `maxmemory-eviction-tenacity`, a slice of eviction takes `sliceBytes`.
+    static let evictionNanos: UInt64 = 1000
+    private static let sliceBytes = 8 * fillerBytes
+    private static let turnsMax = 20
+    /// Cores that poll take that many turns while a sleeping one is woken.
+    private static let idleNanosMax: UInt64 = 5_000_000
+
+    /// 0 while nothing is judged.
+    var cores = 0
+    var isOn: Bool { cores > 0 }
+
+    /// Bytes that clients have sent or stored, and those of them for which twice as many have not been evicted since.
+    private var (added, outstanding) = (0, 0)
+    private var evicted = 0
+    private var open: [ObjectIdentifier: (paid: Int, evicted: Int, ahead: Int)] = [:]
+    private var progressAt = Instant.past
+    private var idleTurns: [Int: Int] = [:]
+    private var traffic: [Int: UInt64] = [:]
+
+    /// By core: what it has evicted since its size was last sampled, which hides as much growth.
+    private var hiddenBytes: [Int: Int] = [:]
+
+    func noteChange(_ bytes: Int, of core: Int) {
+        noteGrowth(max(0, bytes + (hiddenBytes.removeValue(forKey: core) ?? 0)))
+    }
+
+    private func noteGrowth(_ bytes: Int) {
+        if isOn { (added, outstanding) = (added + bytes, outstanding + bytes) }
+    }
+
+    /// The size of any other victim is not known.
+    func noteEvictedKey(ofAtMost bytes: Int, on core: Int) { hiddenBytes[core, default: 0] += bytes }
+
+    func noteEvictedFiller(on core: Int) {
+        hiddenBytes[core, default: 0] += Self.fillerEntryBytes
+        (evicted, outstanding) = (evicted + Self.fillerBytes, max(0, outstanding - Self.fillerBytes / 2))
+    }
+
+    func noteProgress(at instant: Instant) { if isOn { (progressAt, idleTurns) = (instant, [:]) } }
+
+    func noteSent(_ request: Request, at instant: Instant) {
+        guard isOn else { return }
+        if open.isEmpty { noteProgress(at: instant) }
+        noteGrowth(request.byteCount + Self.fillerBytes * request.wire.count)
+        open[ObjectIdentifier(request)] = (added - outstanding, evicted, open.count)
+    }
+
+    /// A reply is sent together with those to the rest of its pipeline, so only the last one is judged.
+    func judge(answered request: Request, at instant: Instant) throws(Finding) {
+        defer { open[ObjectIdentifier(request)] = nil }
+        noteProgress(at: instant)
+        if request.client?.awaitedCount ?? 0 == 0 { try judge(waitOf: request) }
+    }
+
+    func judge(waitOf request: Request) throws(Finding) {
+        guard let start = open[ObjectIdentifier(request)] else { return }
+        let allowed = 2 * (added - start.paid) + Self.turnsMax * Self.sliceBytes * cores * (1 + start.ahead)
+        guard evicted - start.evicted > allowed else { return }
+        throw Finding(
+            .slowReply, "\(evicted - start.evicted) bytes instead of \(allowed) went during \(request)")
+    }
+
+    /// - Parameter bytes: all that the core has received and sent.
+    func isIdle(afterTurnOf core: Int, bytes: UInt64, at instant: Instant) -> Bool {
+        guard isOn, !open.isEmpty else { return false }
+        if traffic.updateValue(bytes, forKey: core) != bytes { noteProgress(at: instant) }
+        idleTurns[core, default: 0] += 1
+        guard idleTurns[core, default: 0] > Self.turnsMax,
+            instant.nanoseconds(since: progressAt) > Self.idleNanosMax
+        else { return false }
+        noteProgress(at: instant)
+        return true
+    }
+}
