@@ -40,10 +40,15 @@ def test_results_that_queue_for_the_same_keys_of_a_full_group_are_all_stored(sta
     assert groups(node)["results"]["bytes"] < (2 << 20) * 9 // 8
 
 
-def test_large_results_behind_small_ones_do_not_overrun_a_group(start):
-    node = start(with_cores(2, **{"key-group": "results result: max 1mb"}))
+@pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+@pytest.mark.parametrize("limit", [{"maxmemory": "8mb"}, {"key-group": "results result: max 7mb"}], ids=["node", "group"])
+def test_large_results_behind_small_ones_do_not_overrun_a_limit(start, limit, policy):
+    node = start(with_cores(2, **limit, **{"maxmemory-policy": policy}))
     with node.connect(timeout=60) as client:
-        client.ask("MSET", "{a}small", "x", "{b}large", "x" * 100_000)
+        client.ask("MSET", "{a}small", "x", "{b}large", "x" * 200_000)
         client.pipeline([("COPY", "{a}small", "result:{b}", "REPLACE")] * 1000)
-        client.pipeline([("BITOP", "OR", f"result:{{b}}{number}", "{a}small", "{b}large") for number in range(300)])
-    assert groups(node)["results"]["bytes"] < (1 << 20) * 9 // 8
+        writes = [("BITOP", "OR", f"result:{{b}}{number}", "{a}small", "{b}large") for number in range(300)]
+        replies = client.pipeline(writes)
+    assert replies.count(b":200000\r\n") >= 20
+    assert any(b"OOM" in reply for reply in replies) == (policy == "noeviction")
+    assert int(node.info("memory")["used_memory_peak"]) < 10 << 20

@@ -11,7 +11,8 @@ struct GroupSearch {
         var seen = 0
         /// As `AccessHistory` has it for the shard.
         var newcomerShare = 0
-        /// Choices in a row in which no key was bad enough.
+        /// Choices in a row in which no key was bad enough, since the last survey. Writes and the background share the search, and each
+        /// has to learn that it is in vain.
         var misses = 0
         /// The keys that were offered last, as a ring; how many have been offered; and how many by the last survey.
         var latest: [SurveyedKey] = []
@@ -68,7 +69,6 @@ extension Shard {
             ledger.search.groups[group].pool.insert(candidate)
             ledger.search.groups[group].misses += 1
             if ledger.search.groups[group].misses >= min(Self.roundsMax, keys / wanted) {
-                ledger.search.groups[group].misses = 0
                 return .exhausted
             }
         }
@@ -81,6 +81,7 @@ extension Shard {
         keys.removeAll(keepingCapacity: true)
         let count = evictableCount(of: .group(group))
         guard count > 0 else { return }
+        ledger.search.groups[group].misses = 0
         let end = ledger.search.groups[group].surveyed + min(16, count)
         for _ in 0..<32 where searches && ledger.search.groups[group].offered < end { offerNextKeys(at: now) }
         ledger.search.groups[group].surveyed = ledger.search.groups[group].offered

@@ -100,7 +100,7 @@ extension Evictor {
             let owed = overgrowth(of: shard)
             let choice = Choice(sparesAbove: 2 * owed)
             let freed = evict(atLeast: owed, within: .max, choice, from: &shard, locks: locks, at: now)
-            if !freed.isSearching || overgrowth(of: shard) <= scale / share { break }
+            if !freed.isSearching || freed.keys == 0 && overgrowth(of: shard) <= scale / share { break }
         }
         return overgrowth(of: shard) <= scale / share
     }

@@ -141,12 +141,15 @@ extension CoreState {
         return found.map { error(for: $0) }
     }
 
-    /// Before a visit of a relay. None of its results goes to a limited group.
+    /// Before a visit of a relay. All of its results go to the same groups as this member's.
     mutating func judgeResults(
         of batch: borrowing RelayBatch, like member: Int, _ terms: inout RelayBatch.Terms
     ) {
         terms.refusal = refusalOfResult(of: batch.command(at: member), batch.arguments(at: member))
-        terms.usedBytesMax = shard.usedBytes + memory.unpublishedBytesMax
+        let hasGroups = !groupsWritten(by: batch.command(at: member), batch.arguments(at: member)).isEmpty
+        terms.usedBytesMax =
+            shard.usedBytes
+            + min(memory.unpublishedBytesMax, hasGroups ? memory.leastGrowthStepOfGroups : .max)
     }
 
     mutating func resultWindow(after result: RelayWork.Result, of batch: borrowing RelayBatch) -> Int {

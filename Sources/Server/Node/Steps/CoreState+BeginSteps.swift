@@ -72,9 +72,10 @@ extension CoreState {
         guard profile.route == .multiKey, sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
         let result =
             mayOutgrowLimit(index, call) ? call.command.grownKeyIndices(in: call.arguments).first : nil
-        // The results that arrive in one visit are stored on one verdict, and together they could take many times a group's limit.
-        if result != nil, !groupsWritten(by: call.command, call.arguments).isEmpty { return false }
+        let groups = result == nil ? [] : groupsWritten(by: call.command, call.arguments)
         if verdict != .now { launchLockingWave() }
+        // The results of a batch are judged alike.
+        if result != nil, ordering.relay.groups ?? groups != groups { launchRelay() }
         let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
         while !ordering.relay.append(
             call, version: version, on: shard, coreCount: coreCount, stripeWidth: width)
@@ -85,7 +86,7 @@ extension CoreState {
         if !ordering.relay.isEmpty { statistics.counters.multiShardCalls += 1 }
         if let result {
             ordering.relay.judgeLast(
-                on: owner(of: call.arguments[result]), in: call.databaseOfResult)
+                on: owner(of: call.arguments[result]), in: call.databaseOfResult, groups: groups)
         }
         if let account = replyAccount(index) { ordering.relay.chargeLast(to: account) }
         let ticket = awaitPlace(index, for: call)

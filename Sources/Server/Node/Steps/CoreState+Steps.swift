@@ -224,12 +224,12 @@ extension CoreState {
         let part = step.parts[side]
         precondition(part.state == .holding, "a relay runs where it holds its keys")
         var next = RelayBatch.Next.serveWaiters
-        while next == .serveWaiters {
-            recordExpired(of: part)
+        while next == .serveWaiters || next == .makeRoom {
+            if next == .serveWaiters { recordExpired(of: part) }
             var terms = RelayBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
             if relay.batch.hasJudgedResults(on: side) {
                 // Between two members the batch's keys may be evicted too, since they may be all there are.
-                ordering.locks.setUnused(isOverMemory && relay.batch.mayLoseKeys, part.place)
+                ordering.locks.setUnused(isOverMemory && relay.batch.mayLoseKeys(on: side), part.place)
                 defer { ordering.locks.setUnused(false, part.place) }
                 judgeResults(of: relay.batch, like: relay.lastResults[side].member, &terms)
             }

@@ -10,6 +10,8 @@ extension RelayBatch {
         case leave
         /// Serves the clients that are blocked on the run's keys, makes room, and visits again. No member is half done.
         case serveWaiters
+        /// Makes room, and goes on with the visit: results have taken the shard past `Terms.usedBytesMax`, and more have arrived.
+        case makeRoom
         /// All members are done.
         case finish
     }
@@ -18,6 +20,8 @@ extension RelayBatch {
         /// The members before this one are done.
         var firstOpen = 0
         var underWay = 0
+        /// Where a visit goes on after `Next.makeRoom`, and whether the members before that need the side again.
+        var pause: (member: Int, comesBack: Bool)?
         /// Each has a bit for each side. `visited`: the batch has been there. `left`: the side has released its keys. `woken`: a member has
         /// written a key there that a client is blocked on, or has passed `Terms.usedBytesMax`. No further member starts until that client
         /// has been served, or eviction has run.
@@ -29,7 +33,7 @@ extension RelayBatch {
         let side: UInt8
         let mayLeave: Bool
         let cyclesMax: UInt64
-        /// When the shard uses more, no more members start in this visit.
+        /// When the shard uses more, no more members start in this visit, and no result is stored before room has been made.
         package var usedBytesMax: Int?
         /// The error for members that `judgeLast` has marked, if this side has no memory for their results.
         package var refusal: String?
@@ -49,7 +53,7 @@ extension RelayBatch {
         clock: () -> UInt64
     ) -> Next {
         let here: UInt8 = 1 << terms.side
-        begin(terms.side, on: shard)
+        if progress.pause == nil { begin(terms.side, on: shard) }
         let isAlone = cores.second < 0 || progress.left != 0
         // These fields are moved into locals, so that spans over them can be held while other fields change.
         var requests = exchange(&bytes, with: ByteBuffer())
@@ -67,6 +71,7 @@ extension RelayBatch {
         {
             progress.firstOpen += 1
         }
+        if progress.pause != nil { return .makeRoom }
         if progress.firstOpen == members.count { return .finish }
         if progress.woken & here != 0, progress.underWay == 0 {
             progress.woken &= ~here
@@ -87,14 +92,21 @@ extension RelayBatch {
         clock: () -> UInt64
     ) -> Bool {
         let began = clock()
-        var (mark, comesBack) = (began, false)
+        let start = progress.pause.take() ?? (member: progress.firstOpen, comesBack: false)
+        var (mark, comesBack) = (began, start.comesBack)
         let (ranges, uses, here) = (ranges, uses, UInt8(1) << terms.side)
         let (allRanges, allUses) = (ranges.span, uses.span)
         var members = list.mutableSpan
         var keys = counts.mutableSpan
-        for number in progress.firstOpen..<members.count {
+        for number in start.member..<members.count {
             let state = members[number].state
             guard state == .waiting || state == .underWay else { continue }
+            if state == .underWay, members[number].judgedSides & here != 0,
+                shard.usedBytes > terms.usedBytesMax ?? .max
+            {
+                progress.pause = (number, comesBack)
+                break
+            }
             let own = allUses.extracting(members[number].uses)
             let isDue =
                 if state == .underWay {
@@ -111,6 +123,7 @@ extension RelayBatch {
                 continue
             }
             var member = members[number]
+            member.visitedSides |= here
             let call = Call(
                 member.command, Self.arguments(of: member, allBytes, allRanges), hash: member.hash,
                 database: member.database, now: setting.now, lateMillis: setting.lateMillis,

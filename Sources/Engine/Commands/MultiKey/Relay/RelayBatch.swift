@@ -135,11 +135,17 @@ package struct RelayBatch: ~Copyable {
 
     package func hasJudgedResults(on side: Int) -> Bool { judgedSides & (1 << UInt8(side)) != 0 }
 
-    /// Whether its keys may be evicted now. No member may be half done, and none may miss a key that a later one has already read.
-    package var mayLoseKeys: Bool {
-        guard progress.underWay == 0 else { return false }
-        for number in progress.firstOpen..<members.count where members[number].state == .waiting {
-            for use in members[number].uses where keys[Int(uses[use].key)].lastDone > number { return false }
+    /// Whether its keys on a side may be evicted now. No member may be half done, except for results that have not been there yet. And
+    /// none may miss a key that a later one has already read.
+    package func mayLoseKeys(on side: Int) -> Bool {
+        let here = UInt8(1) << side
+        for number in progress.firstOpen..<members.count {
+            let member = members[number]
+            guard member.state == .waiting || member.state == .underWay else { continue }
+            if member.state == .underWay, member.judgedSides & ~member.visitedSides & here == 0 {
+                return false
+            }
+            for use in member.uses where keys[Int(uses[use].key)].lastDone > number { return false }
         }
         return true
     }

@@ -61,6 +61,8 @@ struct RelayMember {
     var limiter: Int32 = -1
     /// A bit for the side on which a memory limit may refuse its result.
     var judgedSides: UInt8 = 0
+    /// A bit for each side on which it has run.
+    var visitedSides: UInt8 = 0
 
     var kind: Kind
     var state = State.waiting

@@ -38,6 +38,8 @@ struct OpenRelay: ~Copyable {
     private(set) var isEmpty = true
     /// Its commands come from a primary.
     private(set) var isReplayed = false
+    /// The key groups with limits that its results go to; nil while it has none.
+    private(set) var groups: [Int]?
     private var next = RelayWork()
     private var pool: [RelayWork] = []
 
@@ -62,9 +64,10 @@ struct OpenRelay: ~Copyable {
     }
 
     /// The latest command stores a result on this core.
-    mutating func judgeLast(on core: CoreID, in database: DatabaseIndex) {
+    mutating func judgeLast(on core: CoreID, in database: DatabaseIndex, groups: [Int]) {
         next.batch.judgeLast()
         next.lastResults[next.batch.cores.first == core.index ? 0 : 1] = (next.batch.count - 1, database)
+        self.groups = groups
     }
 
     mutating func noteAsker(_ client: ClientID, ticket: UInt32) {
@@ -75,7 +78,7 @@ struct OpenRelay: ~Copyable {
     /// Ends the batch; nil if there is none.
     mutating func take() -> RelayWork? {
         guard !isEmpty else { return nil }
-        isEmpty = true
+        (isEmpty, groups) = (true, nil)
         return exchange(&next, with: pool.popLast() ?? RelayWork())
     }
 
