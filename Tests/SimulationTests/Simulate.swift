@@ -8,6 +8,7 @@ import Reactor
         var seed = UInt64.random(in: 1...1_000_000_000_000)
         var count = UInt64.max
         var goesOn = false
+        var printsDigests = false
         var shrinkSeconds = 30.0
     }
 
@@ -17,7 +18,7 @@ import Reactor
     static func main() {
         guard let options = parse(Array(CommandLine.arguments.dropFirst())) else {
             print(
-                "usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on]"
+                "usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on] [--digests]"
             )
             exit(2)
         }
@@ -36,6 +37,10 @@ import Reactor
         while let name = rest.popFirst() {
             if name == "--go-on" {
                 options.goesOn = true
+                continue
+            }
+            if name == "--digests" {
+                options.printsDigests = true
                 continue
             }
             guard let number = rest.popFirst().flatMap({ UInt64($0) }) else { return nil }
@@ -60,7 +65,9 @@ import Reactor
             let scenario = Scenario(seed: options.seed + runs)
             unsafe crashNote = Array("\nThe program has ended in: \(scenario)\n".utf8)
             (runs, requests) = (runs + 1, requests + scenario.requests)
-            let findings = Simulation.run(scenario)
+            let digest = options.printsDigests ? Digest() : nil
+            let findings = Simulation.run(scenario, digest: digest)
+            if let digest { print("digest \(scenario.seed) \(digest.text)") }
             guard let finding = findings.first else { continue }
             failed += 1
             for one in findings { counts[one.rule, default: 0] += 1 }

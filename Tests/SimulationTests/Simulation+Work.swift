@@ -92,6 +92,12 @@ extension Simulation {
 
     private func receive(_ client: Client) {
         client.peer.window = .max
+        if let digest, !client.peer.arrived.isEmpty {
+            // INFO has random IDs.
+            let isAdmin = client === admin || client === replica?.admin
+            digest.note(
+                "\(client.peer.arrived.count) to \(client.number)", isAdmin ? [] : client.peer.arrived)
+        }
         do throws(Finding) {
             try client.receive { request in
                 history.noteAnswered(request)
@@ -166,7 +172,7 @@ extension Simulation {
             return Request(
                 random.pick([
                     ["CONFIG", "SET", "slowlog-log-slower-than", random.pick(["0", "10000"])],
-                    ["INFO", "everything"],
+                    infoRequest("everything"),
                     ["CONFIG", "SET", "latency-monitor-threshold", random.pick(["0", "1"])],
                     ["CLIENT", "LIST"],
                     ["ACL", "SETUSER", "default", random.pick(["-keys", "+keys"]), "+keys"],

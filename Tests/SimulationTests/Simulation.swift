@@ -14,6 +14,7 @@ final class Simulation {
     var replica: (machine: Machine, links: ReplicaLinks, admin: Client)?
     var generator: Generator
     let history: History
+    let digest: Digest?
 
     /// Those that send random requests, and all that are connected to the primary or the replica.
     var (workers, clients) = ([Client](), [Client]())
@@ -38,12 +39,12 @@ final class Simulation {
     var admin: Client { clients[0] }
 
     /// Returns what the judge has found.
-    static func run(_ scenario: Scenario) -> [Finding] {
+    static func run(_ scenario: Scenario, digest: Digest? = nil) -> [Finding] {
         let scheduler = Scheduler(seed: scenario.seed)
         return ThreadTime.use(scheduler) {
             defer { (scheduler.actOutside, scheduler.afterTurn) = ({ nil }, { _ in }) }
             let simulation: Simulation
-            do { simulation = try Simulation(scenario, scheduler) } catch {
+            do { simulation = try Simulation(scenario, scheduler, digest) } catch {
                 return [Finding(.unanswered, "the node does not start: \(error)")]
             }
             simulation.history.check {
@@ -55,7 +56,7 @@ final class Simulation {
         }
     }
 
-    private init(_ scenario: Scenario, _ scheduler: Scheduler) throws {
+    private init(_ scenario: Scenario, _ scheduler: Scheduler, _ digest: Digest?) throws {
         var random = SimulatedRandom(seed: scenario.seed &* 5)
         var directives = [
             "busy-reply-threshold": scenario[.busyReplies] ? "10" : "0", "hotkeys-min-rate": "1",
@@ -77,6 +78,8 @@ final class Simulation {
         generator = Generator(scenario, on: primary)
         history = History(generator.space, scheduler)
         (self.scenario, self.scheduler, self.random) = (scenario, scheduler, random)
+        self.digest = digest
+        digest?.follow(primary)
     }
 
     private static let fillersToLose = 3000
@@ -165,6 +168,7 @@ final class Simulation {
         let machine = try Machine(
             seed: random.next(), cores: random.pick([1, scenario.cores, scenario.cores, 3]),
             directives: ["replica-announce-ip": "10.0.0.2", "repl-diskless-load": "flushdb"])
+        digest?.follow(machine)
         scheduler.start(machine)
         replica = (machine, ReplicaLinks(from: machine, to: primary), connect(to: machine))
         // Otherwise a disturbance attaches it.
@@ -220,7 +224,8 @@ final class Simulation {
             history.memory.groupLimit = bytes
         }
         guard scenario[.memoryLimit] || scenario[.largeReads],
-            let used = Int(try info(from: admin)["used_memory"] ?? "")
+            let used = digest == nil
+                ? Int(try info(from: admin)["used_memory"] ?? "") : primary.node.usedBytes
         else { return }
         // Room for the buffers of requests that hold no copy of a value.
         let room =
@@ -255,7 +260,14 @@ final class Simulation {
         guard try ask(admin, request)?.errorCode == nil else { throw Finding(.reply, "\(request)") }
     }
 
-    func info(from client: Client) throws -> InfoFields { InfoFields(try ask(client, Request("INFO"))) }
+    func info(from client: Client) throws -> InfoFields {
+        InfoFields(try ask(client, Request(infoRequest())))
+    }
+
+    /// For a digest it leaves out the figures of the process, whose lengths would change the run.
+    func infoRequest(_ sections: String...) -> [String] {
+        ["INFO"] + (digest == nil ? sections : ["clients", "persistence", "replication"])
+    }
 
     func wait(for name: String, until condition: () throws -> Bool) throws {
         for attempt in 0..<100 {

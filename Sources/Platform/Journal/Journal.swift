@@ -75,6 +75,10 @@ package final class Journal: Sendable {
     @usableFromInline let front = JournalFront()
     private let restarts = Atomic<Int>(0)
     private let store = Mutex(JournalStore())
+    #if DEBUG
+        /// Sees all that is appended, for the simulation.
+        package let witness = Mutex<(@Sendable ([UInt8]) -> Void)?>(nil)
+    #endif
 
     package init() {}
 
@@ -156,6 +160,9 @@ package final class Journal: Sendable {
     }
 
     func commit(_ bytes: RawSpan, to range: Range<Int64>) {
+        #if DEBUG
+            witness.withLock { $0 }?(bytes.copied())
+        #endif
         let end = range.upperBound
         Segment.write(bytes, at: end - Int64(bytes.byteCount), appendEnd: end) { segment($0) }
         front.commits.finish(range)

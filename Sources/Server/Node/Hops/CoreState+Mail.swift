@@ -103,6 +103,9 @@ extension CoreState {
     }
 
     private mutating func receive(_ message: consuming Message) {
+        #if DEBUG
+            office.witness?(copy message)
+        #endif
         switch consume message {
         case .requests(let batch): serve(batch)
         case .replies(let batch): deliver(batch)

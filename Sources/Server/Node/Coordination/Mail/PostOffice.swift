@@ -81,6 +81,10 @@ struct PostOffice: ~Copyable {
     /// The fenced envelopes that may be opened, in their order. Those before `nextDue` are done.
     private var due = ReusedList<Due>()
     private var nextDue = 0
+    #if DEBUG
+        /// Sees each message before the core handles it, for the simulation.
+        var witness: ((Message) -> Void)?
+    #endif
 
     init(id: CoreID, grid: MailGrid) {
         (self.id, self.grid, inbox) = (id, grid, grid.inboxes[id.index])
