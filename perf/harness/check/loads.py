@@ -48,11 +48,16 @@ SCRIPT = "EVAL return(redis.call('incr',KEYS[1])) 1 n:__key__"
 ONE_KEY_TRANSACTION = ("MULTI", "INCR limit", "EXPIRE limit 90000", "EXEC")
 TRANSACTION = ("MULTI", "SADD s:__key__ member", "HSET h:__key__ field value", "EXEC")
 STRINGS = (SET,)
+# Of 20, 33, 47 and 60 bytes.
+REAL_KEYS = [f"{prefix}:__key__" for prefix in ("job", "shop:cart:totals", "views:products:show:sidebar:en",
+                                                "production:sessions:accounts:permissions:v2")]
+SET_REAL_KEYS = tuple(f"SET {name} __value__" for name in REAL_KEYS)
 
 LOADS = {
     "get": Load((GET,), fill=STRINGS),
     "get-unpipelined": Load((GET,), pipeline=1, fill=STRINGS),
     "get-missing": Load(("GET missing:__key__",)),
+    "get-real-keys": Load(tuple(f"GET {name}" for name in REAL_KEYS), fill=SET_REAL_KEYS),
     "get-4k": Load((GET,), pipeline=4, value_size=4096, fill=STRINGS),
     "set": Load((SET,), fill=STRINGS),
     "set-unpipelined": Load((SET,), pipeline=1, fill=STRINGS),
@@ -63,6 +68,7 @@ LOADS = {
     "mget": Load((MGET,), pipeline=4, fill=STRINGS),
     "mget-unpipelined": Load((MGET,), pipeline=1, fill=STRINGS),
     "mset": Load((MSET,), pipeline=4, fill=STRINGS),
+    "mset-del": Load((MSET, f"DEL {repeated('__key__', 10)}"), pipeline=4, fill=STRINGS),
     "hash": Load(("HSET h:__key__ b __value__", "HGET h:__key__ a", "HGETALL h:__key__"), fill=("HSET h:__key__ a 1 b 2 c 3",)),
     "list": Load(("LPUSH l:__key__ __value__", "LRANGE l:__key__ 0 9", "RPOP l:__key__"), fill=("RPUSH l:__key__ a b c d",)),
     "set-members": Load(("SADD s:__key__ d", "SISMEMBER s:__key__ a", "SREM s:__key__ d"), fill=("SADD s:__key__ a b c",)),
@@ -97,11 +103,12 @@ class Setup:
 
 
 SETUPS = {
-    "one-core": Setup([name for name in LOADS if name != "set-new"], ["get", "get-unpipelined", "set", "mix-mset"]),
-    "two-cores": Setup(ACROSS_CORES, ["mix-get-set", "mget", "mset"], cores=2),
+    "one-core": Setup([name for name in LOADS if name not in ("set-new", "get-real-keys", "mset-del")],
+                      ["get", "get-unpipelined", "set", "mix-mset"]),
+    "two-cores": Setup([*ACROSS_CORES, "get-real-keys"], ["mix-get-set", "mget", "mset"], cores=2),
     "eight-cores": Setup(ACROSS_CORES, [], cores=8),
     "eviction": Setup(["set-new"], [], directives={"maxmemory": "4mb", "maxmemory-policy": "allkeys-lru"}),
-    "aof": Setup(["get", "set", "set-unpipelined", "mset", "mix-all"], ["set"], cores=2,
+    "aof": Setup(["get", "set", "set-unpipelined", "mset", "mix-all", "mset-del"], ["set"], cores=2,
                  directives={"appendonly": "yes", "auto-aof-rewrite-percentage": "0"}),
     "replicated": Setup(["set", "set-unpipelined", "mset", "mix-all"], ["set"], cores=2, has_replica=True),
     "cluster-tls": Setup(["get", "get-unpipelined", "set", "mix-get-set"], ["get"], cores=2, is_secured_cluster=True),
