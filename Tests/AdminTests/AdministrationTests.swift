@@ -155,8 +155,8 @@ struct AdministrationTests {
     }
 
     @Test func latencyResetCountsEachEventOnce() {
-        var cores = [core(0), core(1)]
-        for index in cores.indices { cores[index].noteLatency(of: .fork, millis: Int64(10 + index), at: now) }
+        var cores = [LatencyMonitor(), LatencyMonitor()]
+        for index in cores.indices { cores[index].note(.fork, millis: Int64(10 + index), at: now) }
         func reply(_ subcommand: SubcommandID, _ line: String) -> String {
             let copy = request(line)
             let command = LatencyCommand(subcommand, copy.arguments, settings: Settings(), now: now)

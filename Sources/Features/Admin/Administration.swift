@@ -4,7 +4,7 @@ import Hooks
 import Reactor
 import Service
 
-/// One core's slow log, latency history and copy of the settings. Lives on that core.
+/// One core's slow log and copy of the settings. Lives on that core.
 package struct Administration {
     package enum Message: Sendable {
         /// The file thread has finished a command. `error` is its reply if it failed.
@@ -37,7 +37,6 @@ package struct Administration {
     var largeLogs: [CommandLogKind: SlowLog] = [:]
     /// This core's part of the current or last HOTKEYS START.
     var profile: KeyProfile?
-    var latency = LatencyMonitor()
     var warned = WarnedCounts()
     /// Each ACL LOAD of this core's clients that some cores have yet to apply; at most one per client.
     var userLoads: [(reply: PendingReply, coresLeft: Int)] = []

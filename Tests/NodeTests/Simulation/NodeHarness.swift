@@ -253,12 +253,12 @@ final class NodeHarness {
         var sentences: [String] = []
         for index in 0..<cores.count {
             if cores[index].ring.buffersOnLoan > 0 { sentences.append("core \(index) holds receive buffers") }
-            if !cores[index].state.ordering.locks.isIdle { sentences.append("core \(index) holds locks") }
-            if !cores[index].state.ordering.holds.isEmpty {
+            if !cores[index].state.locks.isIdle { sentences.append("core \(index) holds locks") }
+            if !cores[index].state.expiryPins.isEmpty {
                 sentences.append("core \(index) stops expiry")
             }
             if cores[index].state.shard.lentBytes > 0 { sentences.append("core \(index) has lent values") }
-            if !cores[index].state.ordering.dependencies.isEmpty {
+            if !cores[index].state.dependencies.isEmpty {
                 sentences.append("core \(index) has dependencies")
             }
             if !cores[index].state.ordering.waves.isEmpty { sentences.append("core \(index) has a wave") }

@@ -117,7 +117,7 @@ import Testing
         var wereHeld = false
         for _ in 0..<200 {
             harness.step()
-            guard harness.sum({ $0.ordering.locks.isIdle ? 0 : 1 }) > 0 else { continue }
+            guard harness.sum({ $0.locks.isIdle ? 0 : 1 }) > 0 else { continue }
             wereHeld = true
             #expect(harness.node.persistence.keysDone.load(ordering: .relaxed) == 0)
         }

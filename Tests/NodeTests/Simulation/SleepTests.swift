@@ -13,7 +13,7 @@ extension CoreState {
             sentences.append("a script can go on")
         }
         if exclusive.isLocked, !exclusive.isKept, !isStepInUse { sentences.append("all shards are locked") }
-        if lending.borrower == .holding, !exclusive.isKept || ordering.locks.hasWaitingAtGate {
+        if lending.borrower == .holding, !exclusive.isKept || locks.hasWaitingAtGate {
             sentences.append("it has the shards of others")
         }
         if !outbox.isEmpty { sentences.append("mail is not posted") }

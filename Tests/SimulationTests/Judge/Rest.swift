@@ -11,16 +11,16 @@ extension CoreState {
         func check(_ isFine: Bool, _ name: String) {
             if !isFine { found.append("core \(id.index) has \(name)") }
         }
-        check(ordering.locks.isIdle, "locks")
-        check(ordering.holds.isEmpty, "a hold on its time")
+        check(locks.isIdle, "locks")
+        check(expiryPins.isEmpty, "a hold on its time")
         check(node.mail.inboxes[id.index].fencedCount == 0, "a count of fenced work that is not 0")
-        check(ordering.dependencies.isEmpty, "dependencies")
+        check(dependencies.isEmpty, "dependencies")
         check(ordering.waves.isEmpty, "a wave")
         check(shard.lentBytes == 0, "lent values")
         check(lending.isHome && !lending.isHolding, "a shard on loan")
         check(exclusive.stage == .idle, "an exclusive step")
         check(scripting.suspended == nil, "a script")
-        check(blocking.waiters.isEmpty && blocking.queued.isEmpty, "blocked clients")
+        check(blocking.waiters.isEmpty && waiterQueues.queued.isEmpty, "blocked clients")
         check(control.rounds.count + control.clients.count == 0, "control calls")
         check(postponed.isEmpty && resumeWhenAnswered.isEmpty, "clients that wait")
         check(node.multiWrites.areDone, "counted writes across cores")

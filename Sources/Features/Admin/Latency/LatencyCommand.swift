@@ -104,27 +104,25 @@ package struct LatencyCommand: Sendable {
     }
 }
 
-extension Administration {
+extension LatencyMonitor {
     /// Records a delay that has reached `latency-monitor-threshold`.
-    package mutating func noteLatency(of event: LatencyEvent, millis: Int64, at now: UnixMillis) {
-        latency.add(event, seconds: now.rawValue / 1000, millis: millis)
+    package mutating func note(_ event: LatencyEvent, millis: Int64, at now: UnixMillis) {
+        add(event, seconds: now.rawValue / 1000, millis: millis)
     }
 
     package mutating func answer(_ command: LatencyCommand, _ statistics: borrowing CoreStatistics)
         -> LatencyCommand.Answer
     {
-        var answer = LatencyCommand.Answer(monitor: latency)
+        var answer = LatencyCommand.Answer(monitor: self)
         switch command.kind {
-        case .reset(let events): for event in events { latency.reset(event) }
+        case .reset(let events): for event in events { reset(event) }
         case .histogram(let rows):
             for row in rows { answer.histograms.append(statistics.latencies[Int(row.rawValue)]) }
         case .latest, .history, .graph, .doctor: break
         }
         return answer
     }
-}
 
-extension LatencyMonitor {
     /// The events that were late on any core.
     static func merged(_ monitors: [LatencyMonitor]) -> [(event: LatencyEvent, series: LatencySeries)] {
         LatencyEvent.allCases.map { event in (event, LatencySeries.merge(monitors.map { $0[event] })) }

@@ -37,8 +37,10 @@ struct LatencySeries: Sendable, Equatable {
 }
 
 /// The delays that one core noticed. Lives on one core; LATENCY merges the cores'.
-struct LatencyMonitor: Sendable {
+package struct LatencyMonitor: Sendable {
     private var series: [LatencyEvent: LatencySeries] = [:]
+
+    package init() {}
 
     subscript(event: LatencyEvent) -> LatencySeries { series[event] ?? LatencySeries() }
 

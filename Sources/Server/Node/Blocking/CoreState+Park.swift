@@ -159,8 +159,8 @@ extension CoreState {
     /// Once a turn while anybody waits: time-outs, and waits that this node can no longer serve.
     @inline(never)
     mutating func lookAfterWaiters() {
-        if instant >= blocking.nextSweep {
-            blocking.nextSweep = instant.advanced(byMillis: 1000)
+        if instant >= waiterQueues.nextSweep {
+            waiterQueues.nextSweep = instant.advanced(byMillis: 1000)
             shard.awaited.noteWriteToAll()
         }
         serveDeferredWaiters()
@@ -201,8 +201,8 @@ extension CoreState {
     /// When `lookAfterWaiters` has work next.
     var waitersDeadline: Instant? {
         if shard.awaited.hasWritten { return .past }
-        let sweep = blocking.queued.isEmpty ? nil : blocking.nextSweep
-        let retry = blocking.deferred.isEmpty ? sweep : instant.advanced(byMillis: 5)
+        let sweep = waiterQueues.queued.isEmpty ? nil : waiterQueues.nextSweep
+        let retry = waiterQueues.deferred.isEmpty ? sweep : instant.advanced(byMillis: 5)
         guard let deadline = blocking.timed.last?.deadline else { return retry }
         return min(deadline, retry ?? deadline)
     }

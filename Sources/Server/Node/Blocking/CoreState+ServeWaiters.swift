@@ -18,13 +18,13 @@ extension CoreState {
             let exists = shard.locate(request.arguments[index], hash, in: waiter.database) != nil
             keys.append((index, hash, exists || waiter.wait.endsWithKey))
         }
-        blocking.queued[waiter.number] = waiter
+        waiterQueues.queued[waiter.number] = waiter
         shard.awaited.insert(waiter.number, keys: keys, endsWithKey: waiter.wait.endsWithKey)
     }
 
     mutating func dequeue(_ waiter: Waiter) {
         shard.awaited.remove(waiter.number)
-        blocking.queued[waiter.number] = nil
+        waiterQueues.queued[waiter.number] = nil
     }
 
     // MARK: Serving
@@ -37,14 +37,14 @@ extension CoreState {
         while shard.awaited.hasWritten {
             for hash in shard.awaited.takeWritten() { serveOrDefer(hash, after: holder) }
         }
-        if blocking.deferred.isEmpty { blocking.followsShare = false }
+        if waiterQueues.deferred.isEmpty { waiterQueues.followsShare = false }
     }
 
     /// The same, also for the keys that were in the way before.
     mutating func serveDeferredWaiters(after holder: Step? = nil) {
-        guard isBetweenCommands, !blocking.deferred.isEmpty else { return serveWaiters(after: holder) }
-        let deferred = blocking.deferred.sorted { $0.rawValue < $1.rawValue }
-        blocking.deferred = []
+        guard isBetweenCommands, !waiterQueues.deferred.isEmpty else { return serveWaiters(after: holder) }
+        let deferred = waiterQueues.deferred.sorted { $0.rawValue < $1.rawValue }
+        waiterQueues.deferred = []
         for hash in deferred { serveOrDefer(hash, after: holder) }
         serveWaiters(after: holder)
     }
@@ -54,7 +54,7 @@ extension CoreState {
     }
 
     private mutating func serveOrDefer(_ hash: KeyHash, after holder: Step?) {
-        if !isBetweenCommands || !serveQueue(hash, after: holder) { blocking.deferred.insert(hash) }
+        if !isBetweenCommands || !serveQueue(hash, after: holder) { waiterQueues.deferred.insert(hash) }
     }
 
     /// Tries the waiters for one key, oldest first. False if that has to be repeated later.
@@ -62,12 +62,12 @@ extension CoreState {
         guard shard.awaited.resumePass(hash) else { return true }
         guard !conditions.contains(.loading), isFree(hash, after: holder) else { return false }
         chooseExpiryView(for: [])
-        while let next = shard.awaited.nextWaiter(hash), let waiter = blocking.queued[next.number] {
+        while let next = shard.awaited.nextWaiter(hash), let waiter = waiterQueues.queued[next.number] {
             let request = waiter.request
             let entry = shard.find(
                 request.arguments[next.keyIndex], hash, in: waiter.database, at: now, .peek)
             let delay = waiter.wait.millisUntilClaim(in: entry, request.arguments, on: shard, at: now)
-            if let delay { blocking.sweep(inMillis: delay, from: instant) }
+            if let delay { waiterQueues.sweep(inMillis: delay, from: instant) }
             guard
                 delay == 0
                     || waiter.wait.isMet(by: entry, key: next.keyIndex, of: request.arguments, on: shard)
@@ -110,7 +110,7 @@ extension CoreState {
 
     /// A step that is still queued has not seen the key. Waiters go ahead of it, like the write that woke them.
     private func isFree(_ hash: KeyHash, after holder: Step?) -> Bool {
-        guard let step = ordering.locks.holder(of: .init(hash: hash.rawValue)) else { return true }
+        guard let step = locks.holder(of: .init(hash: hash.rawValue)) else { return true }
         return step === holder || step.part(of: id).state != .holding
     }
 
@@ -129,7 +129,7 @@ extension CoreState {
             case .serve, .checkKeys: break
             }
         }
-        guard !ordering.locks.isIdle else { return true }
+        guard !locks.isIdle else { return true }
         for index in waiter.command.keyIndices(in: request.arguments)
         where owner(of: request.arguments[index]) == id {
             if !isFree(shard.hash(request.arguments[index]), after: holder) { return false }
@@ -147,11 +147,13 @@ extension CoreState {
     private func needsAllKeys(_ waiter: Waiter, wokenBy key: Int, after holder: Step?) -> Bool {
         if waiter.wait.needsAllKeys { return true }
         let parts = holder?.work.relay == nil ? holder?.parts ?? [] : []
-        guard blocking.followsShare || !parts.isEmpty else { return false }
+        guard waiterQueues.followsShare || !parts.isEmpty else { return false }
         let request = waiter.request
         for other in waiter.wait.keys where other < key || waiter.wait.kind == .stream {
             let core = owner(of: request.arguments[other])
-            if core != id, blocking.followsShare || parts.contains(where: { $0.core == core }) { return true }
+            if core != id, waiterQueues.followsShare || parts.contains(where: { $0.core == core }) {
+                return true
+            }
         }
         return false
     }

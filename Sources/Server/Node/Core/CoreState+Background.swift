@@ -21,10 +21,7 @@ extension CoreState {
     /// Once a millisecond: what others may have said about snapshots.
     private mutating func lookAround() {
         background.lookedAround = now
-        if id == .first {
-            stopIfAsked()
-            reportIfAsked()
-        }
+        if id == .first { answerOtherThreads() }
         followCongestion()
     }
 
@@ -32,22 +29,24 @@ extension CoreState {
     private mutating func lookAfterShard() {
         background.looked = now
         limitSpareMemory()
-        if shard.isNearlyFull != ordering.isNearlyFull {
-            ordering.isNearlyFull.toggle()
-            node.multiWrites.countNearlyFullShards(ordering.isNearlyFull ? 1 : -1)
+        if shard.isNearlyFull != isCountedAsNearlyFull {
+            isCountedAsNearlyFull.toggle()
+            node.multiWrites.countNearlyFullShards(isCountedAsNearlyFull ? 1 : -1)
         }
         // While data is loaded a table is sparse on purpose.
         background.isBehind =
             !conditions.contains(.loading) && shard.shrinkTables(steps: BackgroundState.mergesPerSlice)
         if shard.freeRemovedCollections() { background.isBehind = true }
-        if replication.isReplica {
-            let count = pause.isTimed || !ordering.locks.isIdle ? 0 : BackgroundState.expiriesPerSlice
+        if mode.isReplica {
+            let count = mode.isPaused || !locks.isIdle ? 0 : BackgroundState.expiriesPerSlice
             if shard.maintain(at: now, expiringAtMost: count) { background.isBehind = true }
             return
         }
         // A region that is paused for a promotion still owes the other one the DELs of its invalidated keys.
-        if shard.tagging.invalidCount > 0, pause.isTimed, !pause.isForFailover, conditions.contains(.region) {
-            if ordering.locks.isIdle {
+        if shard.tagging.invalidCount > 0, mode.isPaused, !mode.isPausedForFailover,
+            conditions.contains(.region)
+        {
+            if locks.isIdle {
                 _ = shard.reclaimInvalidatedKeys(atMost: BackgroundState.expiriesPerSlice)
             }
             background.isBehind = true
@@ -55,7 +54,7 @@ extension CoreState {
         guard expiresActively, !isExpirySuspended else { return }
         let began = Cycles.now()
         let reclaimed =
-            effects.isOn && !ordering.locks.isIdle
+            effects.isOn && !locks.isIdle
             ? expireBesideLocks(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
             : shard.expire(at: timeToExpire, atMost: BackgroundState.expiriesPerSlice)
         if reclaimed > 0 { noteExpiry(cycles: Cycles.now() &- began) }
@@ -65,7 +64,7 @@ extension CoreState {
     }
 
     /// While a call holds the whole shard, a DEL has no certain place in the journal: before a SWAPDB, or after it.
-    private var isExpirySuspended: Bool { effects.isOn && ordering.locks.isWholeShardHeld }
+    private var isExpirySuspended: Bool { effects.isOn && locks.isWholeShardHeld }
 
     /// A slice of expiry at the moment such a call releases the shard.
     mutating func expireBetweenCalls() {
@@ -75,19 +74,19 @@ extension CoreState {
 
     /// A slice of expiry for a write that needs room. Returns whether there is more.
     mutating func reclaimExpired() -> Bool {
-        guard expiresActively, ordering.locks.isIdle, shard.isDue(at: now) else { return false }
+        guard expiresActively, locks.isIdle, shard.isDue(at: now) else { return false }
         return shard.expire(at: now, atMost: BackgroundState.expiriesPerSlice)
             >= BackgroundState.expiriesPerSlice
     }
 
     /// Before the journal ends. Redis, which may read it next, knows an invalidation only by the DELs of its keys.
     mutating func reclaimInvalidatedKeys() {
-        guard effects.isOn, !shard.isReplaying, !shard.keepsExpired, ordering.locks.isIdle else { return }
+        guard effects.isOn, !shard.isReplaying, !shard.keepsExpired, locks.isIdle else { return }
         shard.reclaimAllInvalidatedKeys()
     }
 
     /// What a transaction has found must be there for all of it.
-    private var timeToExpire: UnixMillis { ordering.holds.timeToExpire(at: now) }
+    private var timeToExpire: UnixMillis { expiryPins.timeToExpire(at: now) }
 
     /// What has expired is removed by itself. A log that is being replayed may still prolong what seems to be over.
     private var expiresActively: Bool {
@@ -106,13 +105,7 @@ extension CoreState {
         panel.keys.store(shard.keyCount, ordering: .relaxed)
         panel.changes.store(shard.changes, ordering: .relaxed)
         if replication.importMode.endLeaseIfDue(at: instant) { updateReplicationConditions() }
-        saveIfDue()
-        rewriteIfDue()
-        if id == .first {
-            if !aof.logLoadProgress(nowSeconds: now.rawValue / 1000) { snapshots.logLoadProgress(at: moment) }
-            snapshots.logSaveProgress(at: instant)
-            flushIfDue()
-        }
+        startDueJobs()
         panel.rounds.add(1, ordering: .relaxed)
         memory.updatePeak()
         reportWarnings()
@@ -180,7 +173,7 @@ extension CoreState {
         if coreCount > 1, !office.mayFallAsleep() { return .past }
         var deadline = featuresDeadline(before: background.nextRound)
         // Whoever holds keys here wakes this core when he lets them go.
-        if expiresActively, !isExpirySuspended, ordering.holds.isEmpty, let due = shard.nextExpiryDue {
+        if expiresActively, !isExpirySuspended, expiryPins.isEmpty, let due = shard.nextExpiryDue {
             let millis = UInt64(max(0, due.rawValue - now.rawValue))
             deadline = min(deadline, instant.advanced(byMillis: millis))
         }

@@ -60,10 +60,10 @@ extension CoreState {
 
     /// A part takes its place among those that want its keys.
     mutating func queueTime(of part: Part, _ step: Step) {
-        part.mark = ordering.holds.mark
+        part.mark = expiryPins.mark
         guard hasFenceTime(step) else { return }
         (part.looked, part.hasFenceTime) = (now, true)
-        part.timeHold = ordering.holds.begin(at: now, isFenced: true)
+        part.timeHold = expiryPins.begin(at: now, isFenced: true)
     }
 
     /// A part has got its keys.
@@ -71,11 +71,11 @@ extension CoreState {
         followTime(to: Cycles.now())
         guard !part.hasFenceTime else { return }
         let stopsExpiry = step.stopsExpiry
-        if step.parts.count == 1, !step.isTimed, let time = ordering.holds.timeOfWave(since: part.mark) {
+        if step.parts.count == 1, !step.isTimed, let time = expiryPins.timeOfWave(since: part.mark) {
             fixTime(of: step, at: time)
         }
         part.looked = step.isTimed ? step.now : now
-        if stopsExpiry { part.timeHold = ordering.holds.begin(at: part.looked, isFenced: false) }
+        if stopsExpiry { part.timeHold = expiryPins.begin(at: part.looked, isFenced: false) }
         if step.parts.count == 1, step.work.hold == nil, part.commands == nil, !step.isTimed {
             fixTime(of: step, at: part.looked)
         }

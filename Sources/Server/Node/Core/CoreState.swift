@@ -37,6 +37,8 @@ struct CoreState: ~Copyable {
     let panel: CorePanel
 
     let commands: CommandIndex
+    /// So many neighbouring slots have the same core; nil outside cluster mode.
+    let stripeWidth: Int?
     var shard: Shard
     var connections = ConnectionTable()
     var connectionCount = 0
@@ -99,7 +101,20 @@ struct CoreState: ~Copyable {
     var listenerNumbers: [Int] = []
     /// How to wake each core.
     var peers: [WakeHandle] = []
-    var ordering: OrderingState
+    var ordering = OrderingState()
+    /// Who may touch this shard's keys, and in which order.
+    var locks = Locks()
+    /// See `borrowKeys`.
+    var spareKeys: [Locks.Key] = []
+    /// The lengths of the answers to the shares that are being served.
+    var answerLengths = ReusedList<Int>()
+    /// In `MultiWrites`.
+    var isCountedAsNearlyFull = false
+    var waiterQueues = WaiterQueues()
+    var expiryPins: TimeHolds
+    /// By `Connection.dependencies`.
+    var dependencies = DependencyTable()
+    var latency = LatencyMonitor()
     var exclusive = ExclusiveState()
     var lending = LendingState()
     var control = ControlState()
@@ -133,6 +148,7 @@ struct CoreState: ~Copyable {
         panel = node.panel(of: id)
         commands = CommandIndex(hiding: node.renames.hidden)
         coreCount = node.coreCount
+        stripeWidth = node.cluster?.stripeWidth
         self.shard = shard
         self.tuning = tuning
         cluster = ClusterState(
@@ -170,7 +186,7 @@ struct CoreState: ~Copyable {
         outbox = Outbox(id: id, coreCount: node.coreCount)
         monitors = MonitorState(core: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
-        ordering = OrderingState(inbox: node.mail.inboxes[id.index])
+        expiryPins = TimeHolds(inbox: node.mail.inboxes[id.index])
         links = Links(resolver: node.resolver) { node.tls.source(for: .links) }
         links.setSource(host: tuning.replication.sourceHost)
         flushList.reserveCapacity(1024)
@@ -188,12 +204,21 @@ struct CoreState: ~Copyable {
         tuneCaching()
     }
 
+    @inline(__always) var isInCluster: Bool { stripeWidth != nil }
+
+    var mode: NodeMode {
+        NodeMode(
+            isReplica: replication.isReplica, isImporting: replication.importMode.isOn,
+            isPaused: pause.isTimed, isPausedForFailover: pause.isForFailover,
+            configuredMaxMemory: replication.configuredMaxMemory)
+    }
+
     /// The core that owns `slot`.
     @inline(__always)
     func owner(of slot: Slot) -> CoreID {
         CoreID(
             rawValue: UInt16(
-                truncatingIfNeeded: slot.owner(amongCores: coreCount, stripeWidth: cluster.stripeWidth)))
+                truncatingIfNeeded: slot.owner(amongCores: coreCount, stripeWidth: stripeWidth)))
     }
 
     /// The core that owns `key`. A node of one core does not compute the slot.

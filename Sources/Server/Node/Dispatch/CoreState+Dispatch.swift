@@ -168,7 +168,7 @@ extension CoreState {
         @inline(__always)
     #endif
     mutating func executeInTurn(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        if !ordering.locks.isIdle, let progress = waitForLock(index, call) { return progress }
+        if !locks.isIdle, let progress = waitForLock(index, call) { return progress }
         executeHere(index, call)
         return .goOn
     }
@@ -239,10 +239,10 @@ extension CoreState {
     /// Sets a request aside if a step holds a key of it at the moment; nil if none does.
     private mutating func waitForLock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard !call.flags.contains(.holdsKeys) else { return nil }
-        var list = ordering.borrowKeys()
-        defer { ordering.giveBack(&list) }
+        var list = borrowKeys()
+        defer { giveBack(&list) }
         let hasKeys = listLockKeys(of: call, to: &list)
-        guard ordering.locks.areLocked(hasKeys ? list : nil) else { return nil }
+        guard locks.areLocked(hasKeys ? list : nil) else { return nil }
         guard mayAwaitMore(index) else { return stopUntilAnswered(index) }
         // Its client's later writes go on, and whoever sees those must not find the old value in a copy.
         if !caching.copies.table.isEmpty { revokeCopies(writtenBy: call.command, call.arguments) }

@@ -33,7 +33,7 @@ extension CoreState {
             progress = runSubcommand(connection, subcommand, call)
         case .command(let command):
             connections[connection].lastCommand = index
-            progress = runCommand(connection, command, call)
+            progress = runSessionCommand(connection, command, call)
         }
         // What has to wait is executed, and counted, later.
         if case .stopBefore = progress { return progress }
@@ -50,16 +50,31 @@ extension CoreState {
         return progress
     }
 
+    /// The commands that applications send among their requests for data. All others are administration.
+    private mutating func runSessionCommand(
+        _ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call
+    ) -> Progress {
+        switch command {
+        case .ping: ping(index, call)
+        case .select: select(index, call)
+        case .multi: multi(index)
+        case .exec: return exec(index)
+        case .discard: discard(index)
+        case .watch: return watch(index, call)
+        case .unwatch: unwatch(index)
+        default: return runCommand(index, command, call)
+        }
+        return .goOn
+    }
+
     /// One arm a command. What writes its reply into the connection's reply buffer returns `.goOn`; what asks other
     /// cores returns what `askAllCores` says, and its reply comes when they have answered.
     private mutating func runCommand(_ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call)
         -> Progress
     {
         switch command {
-        case .ping: ping(index, call)
         case .auth: auth(index, call)
         case .hello: hello(index, call)
-        case .select: select(index, call)
         case .reset: reset(index)
         case .quit: quit(index)
         case .monitor: return monitor(index)
@@ -67,11 +82,6 @@ extension CoreState {
         case .readwrite: setReadOnly(index, false)
         case .asking: asking(index)
         case .migrate: return migrate(index, call)
-        case .multi: multi(index)
-        case .exec: return exec(index)
-        case .discard: discard(index)
-        case .watch: return watch(index, call)
-        case .unwatch: unwatch(index)
         case .echo: connections[index].reply.bulk(call.arguments[1])
         case .command: CommandReply.write(nil, call.arguments, node.renames, reply: &connections[index].reply)
         case .debug: return debug(index, call)

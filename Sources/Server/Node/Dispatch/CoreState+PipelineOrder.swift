@@ -95,7 +95,7 @@ extension CoreState {
             }
         case .everyShard(.cursor), .everyShard(.draw):
             return flags.contains(.hasDependencies)
-                && ordering.dependencies[connections[index].dependencies].isScanning
+                && dependencies[connections[index].dependencies].isScanning
                 ? .now : .wait
         default: break
         }
@@ -111,7 +111,7 @@ extension CoreState {
         guard connections[index].flags.contains(.hasDependencies), tuning.followsDependencies else {
             return .now
         }
-        return ordering.dependencies[connections[index].dependencies].verdict(on: keys)
+        return dependencies[connections[index].dependencies].verdict(on: keys)
     }
 
     /// Whether a request can travel behind steps, whoever owns its keys.
@@ -137,8 +137,8 @@ extension CoreState {
     mutating func withKeys<Result>(of call: borrowing Call, _ body: (inout CoreState, [LockKey]?) -> Result)
         -> Result
     {
-        var keys = ordering.borrowKeys()
-        defer { ordering.giveBack(&keys) }
+        var keys = borrowKeys()
+        defer { giveBack(&keys) }
         let isListed = listKeys(of: call, atMost: KeyFilter.keysMax, in: &keys)
         return body(&self, isListed ? keys : nil)
     }
@@ -163,7 +163,7 @@ extension CoreState {
     @inline(__always)
     mutating func openDependencies(_ index: ConnectionIndex) -> UInt32 {
         if connections[index].flags.insert(.hasDependencies).inserted {
-            connections[index].dependencies = ordering.dependencies.open(
+            connections[index].dependencies = dependencies.open(
                 at: connections[index].order.headTicket)
         }
         return connections[index].dependencies
@@ -172,7 +172,7 @@ extension CoreState {
     /// - Parameter ticket: nil for that of the request that takes its place next.
     mutating func noteStep(of index: ConnectionIndex, on keys: [LockKey]?, ticket: UInt32? = nil) {
         let (number, ticket) = (openDependencies(index), ticket ?? connections[index].order.nextTicket)
-        ordering.dependencies[number].noteStep(on: keys, ticket: ticket)
+        dependencies[number].noteStep(on: keys, ticket: ticket)
     }
 
     /// Replies have come, or the connection is closed.
@@ -181,13 +181,13 @@ extension CoreState {
         if connections[index].order.isEmpty { connections[index].flags.remove(.awaitsWatch) }
         guard connections[index].flags.contains(.hasDependencies) else { return }
         let (number, head) = (connections[index].dependencies, connections[index].order.headTicket)
-        let messages = ordering.dependencies[number].takeMessages(before: isClosed ? nil : head)
+        let messages = dependencies[number].takeMessages(before: isClosed ? nil : head)
         if !messages.isEmpty {
             publishEffects()
             replication.sendToReplicas(messages)
         }
-        guard isClosed || ordering.dependencies[number].isOver(at: head) else { return }
-        ordering.dependencies.close(number)
+        guard isClosed || dependencies[number].isOver(at: head) else { return }
+        dependencies.close(number)
         connections[index].flags.remove(.hasDependencies)
     }
 }

@@ -40,8 +40,7 @@ extension CoreState {
 
     private func way(of call: borrowing Call, _ profile: CommandProfile, _ index: ConnectionIndex) -> Way {
         if mayBlock(call, profile) { return .attempt }
-        if coreCount == 1, ordering.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
-        {
+        if coreCount == 1, locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0 {
             return .ownShard
         }
         guard !profile.isForEveryShard else {
@@ -60,7 +59,7 @@ extension CoreState {
 
     func division(of call: borrowing Call, _ profile: CommandProfile) -> Division {
         Division(
-            call.command, call.arguments, profile, coreCount: coreCount, stripeWidth: cluster.stripeWidth,
+            call.command, call.arguments, profile, coreCount: coreCount, stripeWidth: stripeWidth,
             firstSlot: call.knownSlot)
     }
 
@@ -101,7 +100,7 @@ extension CoreState {
         if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
             return ordering.split.assignShards(coreCount: coreCount)
         }
-        let (count, width, first) = (coreCount, cluster.stripeWidth, Int(profile.keys.first))
+        let (count, width, first) = (coreCount, stripeWidth, Int(profile.keys.first))
         ordering.split.assign(call.command.keyIndices(in: call.arguments, profile), coreCount: count) {
             let known = $0 == first ? call.knownSlot : nil
             return (known ?? Slot.of(key: call.arguments[$0])).owner(amongCores: count, stripeWidth: width)

@@ -41,7 +41,7 @@ extension CoreState {
 
     mutating func awaitScan(_ index: ConnectionIndex) -> UInt32 {
         let (ticket, number) = (awaitPlace(index), openDependencies(index))
-        ordering.dependencies[number].noteScan(ticket: ticket)
+        dependencies[number].noteScan(ticket: ticket)
         return ticket
     }
 

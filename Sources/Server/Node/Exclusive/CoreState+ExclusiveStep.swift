@@ -117,7 +117,7 @@ extension CoreState {
         let watched = transaction.watched
         for watch in watched.watches { shards.insert(watch.core, coreCount: coreCount) }
         // A watch that has ended counts as changed, so the ordinary way then aborts.
-        if shards.count(coreCount: coreCount) == 1, ordering.locks.isIdle {
+        if shards.count(coreCount: coreCount) == 1, locks.isIdle {
             guard !hasChanged(watched) else { return nil }
             let hold = Hold(transaction.shards, for: transaction)
             lockOwnShard(for: hold, of: connections[index].socket, at: clock.time)

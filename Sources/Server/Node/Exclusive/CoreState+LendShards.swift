@@ -155,7 +155,7 @@ extension CoreState {
 
     /// Whether nothing on this core suffers if the shard stays locked for `absenceMillis`.
     var canSpareShard: Bool {
-        lending.absenceMillis > 0 && !ordering.locks.hasWaitingAtGate && postponed.isEmpty && mayLendShard
+        lending.absenceMillis > 0 && !locks.hasWaitingAtGate && postponed.isEmpty && mayLendShard
             && conditions.isEmpty && !snapshots.isWalking && !active.contains(.migration)
             && !background.isBehind && !shard.isDue(at: now) && slice.standstillMicros == 0
             && !keyGroups.isScanning && !memory.hasGroupWork && !(tuning.maxMemory > 0 && pressure.isEvicting)

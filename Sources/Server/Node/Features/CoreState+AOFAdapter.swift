@@ -236,7 +236,7 @@ extension CoreState {
 
     /// The snapshot that the node starts from has been loaded, or there is none. On the first core.
     mutating func continueStart() {
-        aof.snapshotLoaded(stripeWidth: cluster.stripeWidth, databaseCount: tuning.databases)
+        aof.snapshotLoaded(stripeWidth: stripeWidth, databaseCount: tuning.databases)
         performAOFActions()
     }
 

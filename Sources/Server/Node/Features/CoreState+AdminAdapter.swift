@@ -73,7 +73,7 @@ extension CoreState {
     {
         let command = LatencyCommand(
             subcommand, call.arguments, settings: admin.currentSettings().parsed, now: now)
-        let question: CoreTask = { $0.admin.answer(command, $0.statistics) }
+        let question: CoreTask = { $0.latency.answer(command, $0.statistics) }
         return call.command.onlyReports(call.arguments)
             ? report(for: index, question) { command.write($1, to: &$2) }
             : askAllCores(for: index, question) { command.write($1, to: &$2) }

@@ -30,9 +30,9 @@ extension CoreState {
     @inline(never)
     private mutating func tendCopies() {
         // It holds the whole shard, but revokes the copies of its own keys itself.
-        if ordering.locks.holder(of: nil)?.work.command?.id.invalidatesTags == true { return }
+        if locks.holder(of: nil)?.work.command?.id.invalidatesTags == true { return }
         let mayCopy = !conditions.contains(.loading) && !isStopping
-        caching.tendCopies(on: &shard, locks: ordering.locks, at: moment, mayCopy: mayCopy)
+        caching.tendCopies(on: &shard, locks: locks, at: moment, mayCopy: mayCopy)
         performCachingActions()
     }
 
@@ -71,7 +71,7 @@ extension CoreState {
     }
 
     private mutating func receiveCaching(_ message: CoreCaching.Message) {
-        caching.receive(message, on: &shard, locks: ordering.locks, at: instant)
+        caching.receive(message, on: &shard, locks: locks, at: instant)
         performCachingActions()
     }
 
@@ -151,7 +151,7 @@ extension CoreState {
     private mutating func waitForLease(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard let millis = CoreCaching.waitMillis(of: call) else { return nil }
         let (client, owner) = (connections[index].socket, owner(of: call.arguments[1]))
-        if owner == id, ordering.locks.isIdle, !connections[index].flags.contains(.inWave),
+        if owner == id, locks.isIdle, !connections[index].flags.contains(.inWave),
             Leases.prospect(of: call, on: &shard) == .value
         {
             return nil
@@ -211,9 +211,9 @@ extension CoreState {
             retry = retry ?? nextAttempt(of: batch.body)
             if caching.park(waiter, for: name, until: retry, at: instant, isStopping: isStopping) { continue }
             let keys = [Locks.Key(hash: batch.body.requests[0].hash.rawValue)]
-            batch.mark = ordering.holds.mark
-            if ordering.locks.areLocked(keys) {
-                ordering.locks.wait(batch, for: keys)
+            batch.mark = expiryPins.mark
+            if locks.areLocked(keys) {
+                locks.wait(batch, for: keys)
             } else {
                 serveWaiting(batch)
             }
@@ -225,7 +225,7 @@ extension CoreState {
         chooseExpiryView(for: [])
         let call = body.call(of: body.requests[0], at: now, tuning)
         if call.flags.contains(.checksKeys), redirection(of: call, usesOtherPort: false) != nil { return nil }
-        return CoreCaching.nextAttempt(of: call, on: &shard, locks: ordering.locks, at: instant)
+        return CoreCaching.nextAttempt(of: call, on: &shard, locks: locks, at: instant)
     }
 
     private mutating func answerBusy(_ batch: HopBatch) {
@@ -253,7 +253,7 @@ extension CoreState {
         guard Stampede.isSingleRead(plain.command, plain.arguments) else {
             return routeProtectedKeys(index, plain, profile)
         }
-        guard !isHere || !ordering.locks.isIdle || !Stampede.isPlainHit(plain, on: &shard),
+        guard !isHere || !locks.isIdle || !Stampede.isPlainHit(plain, on: &shard),
             // Others would wait in vain for a reader that cannot write.
             !flags.contains(.restricted) || user(of: index).mayFill(plain.arguments[1])
         else { return routeWithinLimit(index, plain, profile) }

@@ -14,9 +14,9 @@ extension CoreState {
     mutating func applyKeyGroupSettings() {
         let terms = CoreKeyGroups.Terms(
             tuning.keyGroups, limit: tuning.maxMemory, eviction: tuning.eviction,
-            isReplica: replication.isReplica)
+            isReplica: mode.isReplica)
         keyGroups.apply(terms, on: &shard, at: now)
-        memory.followGroups(of: &shard, isEnforcing: !replication.isReplica, at: instant)
+        memory.followGroups(of: &shard, isEnforcing: !mode.isReplica, at: instant)
         active.insert(.keyGroups)
         active.insert(.memory)
     }

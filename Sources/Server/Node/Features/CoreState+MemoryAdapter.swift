@@ -8,25 +8,32 @@ extension CoreState {
     var isMemoryInUse: Bool { memory.isInUse }
 
     mutating func runMemoryFeature() {
+        let pace = evictFromGroups()
+        if pace != nil, pressure.isEvicting, memory.needsClientCount(at: instant) { countClientBytes() }
+        evictAndCompact(at: pace)
+    }
+
+    /// The first half of a turn's work for memory. Returns the pace at which keys go for `maxmemory`; nil if none does.
+    private mutating func evictFromGroups() -> EvictionPace? {
         assert(memory.settings == memorySettings, "settings have changed without applyMemorySettings")
-        if tuning.maxMemory > 0 || memory.groups.isInUse {
-            memory.readTotals()
-            let pace = evictionPace
-            if memory.groups.isInUse {
-                let own =
-                    !memory.groups.areEnforced
-                    ? nil : pace == .ahead && shard.isRecountingGroups ? .atLimit : pace
-                let isPaused = pause.isTimed && memory.groups.areEnforced
-                memory.tendGroups(
-                    on: &shard, locks: ordering.locks, pace: own, isPaused: isPaused, at: moment)
-            }
-            if tuning.maxMemory > 0, let pace {
-                if pressure.isEvicting, memory.needsClientCount(at: instant) { countClientBytes() }
-                memory.evictAhead(on: &shard, locks: ordering.locks, pace: pace, at: moment)
-            } else if !pause.isTimed {
-                memory.excuseGrowth(of: shard)
-            }
+        guard tuning.maxMemory > 0 || memory.groups.isInUse else { return nil }
+        memory.readTotals()
+        let pace = evictionPace
+        if memory.groups.isInUse {
+            let own =
+                !memory.groups.areEnforced
+                ? nil : pace == .ahead && shard.isRecountingGroups ? .atLimit : pace
+            let isPaused = mode.isPaused && memory.groups.areEnforced
+            memory.tendGroups(on: &shard, locks: locks, pace: own, isPaused: isPaused, at: moment)
         }
+        if tuning.maxMemory > 0, let pace { return pace }
+        if !mode.isPaused { memory.excuseGrowth(of: shard) }
+        return nil
+    }
+
+    /// The second half of a turn's work for memory, after the clients' bytes have been counted.
+    private mutating func evictAndCompact(at pace: EvictionPace?) {
+        if let pace { memory.evictAhead(on: &shard, locks: locks, pace: pace, at: moment) }
         memory.compactIfDue(&shard, at: instant)
         memory.publish(shard)
         performMemoryActions()
@@ -35,16 +42,14 @@ extension CoreState {
     /// As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
     private var evictionPace: EvictionPace? {
         if conditions.contains(.loading) || compression.isFinishingLoad { memory.noteCopy(at: instant) }
-        guard !conditions.contains(.loading), !keepsAllKeys else { return nil }
+        guard !conditions.contains(.loading), !mode.keepsAllKeys else { return nil }
         guard memory.isCopying(at: instant) else { return .ahead }
         // No core can tell that compression is done: another may not have had its turn yet.
         return compression.isInUse ? .onDemand : .atLimit
     }
 
-    private var keepsAllKeys: Bool { pause.isTimed || replication.importMode.isOn }
-
     mutating func memoryFeatureDeadline() -> Instant? {
-        memory.deadline(at: instant, isPaused: keepsAllKeys)
+        memory.deadline(at: instant, isPaused: mode.keepsAllKeys)
     }
 
     mutating func applyMemorySettings() {
@@ -55,7 +60,7 @@ extension CoreState {
     /// Once a millisecond, whether or not the feature is in use.
     mutating func limitSpareMemory() {
         memory.limitSpareMemory(of: &shard)
-        let limit = replication.configuredMaxMemory
+        let limit = mode.configuredMaxMemory
         outbox.pooledBytesMax = limit > 0 ? max(64 << 10, limit / 64 / coreCount) : .max
         if memory.isCompactionDue(at: instant) { active.insert(.memory) }
     }
@@ -74,7 +79,7 @@ extension CoreState {
             used: memory.whole.usedBytesOfOthers + shard.usedBytes + memory.clientBytes)
     }
 
-    var mayEvict: Bool { memory.mayEvict(isPaused: keepsAllKeys) }
+    var mayEvict: Bool { memory.mayEvict(isPaused: mode.keepsAllKeys) }
 
     /// Makes room before a connection dispatches a write of so many bytes: reclaims what has expired, compresses, evicts, and only then
     /// refuses. A client's write evicts rather than wait for compression.
@@ -92,6 +97,19 @@ extension CoreState {
         if isCollecting { swapCollector() }
         defer { if isCollecting { swapCollector() } }
         let hasMoreExpired = reclaimExpired()
+        if let room = roomWithoutEviction(
+            in: scope, isCopy: isCopy, bytesToFit: bytesToFit, hasMoreExpired: hasMoreExpired)
+        {
+            return room
+        }
+        if scope == .all, memory.needsClientCount(at: instant) { countClientBytes() }
+        return evictForWrite(of: bytes, in: scope, marks: &marks, hasMoreExpired: hasMoreExpired)
+    }
+
+    /// What a write that is not dispatched yet gets from expiry and compression; nil if keys have to be evicted for it.
+    private mutating func roomWithoutEviction(
+        in scope: KeyScope, isCopy: Bool, bytesToFit: Int, hasMoreExpired: Bool
+    ) -> Room? {
         guard isOverLimit(of: scope, with: bytesToFit) else { return .made }
         if hasMoreExpired, isCopy || !memory.hasKeysToEvict(in: scope, with: shard) { return .later }
         if bytesToFit > 0, compression.requestRoom(bytesToFit, at: instant) {
@@ -105,19 +123,20 @@ extension CoreState {
         {
             return .later
         }
-        if bytesToFit > 0, !pressure.isOver { return .none }
-        if replication.importMode.isOn { return .none }
-        if scope == .all {
-            if memory.needsClientCount(at: instant) { countClientBytes() }
-            // Reserves have to be known as they are now.
-            if memory.groups.isInUse { memory.rotate(on: &shard, at: instant) }
-        }
+        return bytesToFit > 0 && !pressure.isOver || mode.isImporting ? Room.none : nil
+    }
+
+    private mutating func evictForWrite(
+        of bytes: Int, in scope: KeyScope, marks: inout WaitingWrites.Marks, hasMoreExpired: Bool
+    ) -> Room {
+        // Reserves have to be known as they are now.
+        if scope == .all, memory.groups.isInUse { memory.rotate(on: &shard, at: instant) }
         defer {
             performMemoryActions()
             followTime(to: Cycles.now())
         }
         return memory.makeRoom(
-            bytes, in: scope, marks: &marks, mayEvict: !hasMoreExpired, on: &shard, locks: ordering.locks,
+            bytes, in: scope, marks: &marks, mayEvict: !hasMoreExpired, on: &shard, locks: locks,
             at: moment)
     }
 
@@ -125,7 +144,7 @@ extension CoreState {
     @inline(never)
     mutating func hasRoom(for growth: WriteGrowth, in scope: KeyScope) -> Bool {
         guard isOverLimit(of: scope, with: 0) else { return true }
-        let canEvict = !replication.importMode.isOn && memory.hasKeysToEvict(in: scope, with: shard)
+        let canEvict = !mode.isImporting && memory.hasKeysToEvict(in: scope, with: shard)
         if canEvict, growth == .asSent { return true }
         let isCollecting = journaling.isCollecting
         if isCollecting { swapCollector() }
@@ -136,13 +155,19 @@ extension CoreState {
         }
         let hasMoreExpired = reclaimExpired()
         if scope == .all, memory.needsClientCount(at: instant) { countClientBytes() }
+        return keepLimit(for: growth, in: scope, hasMoreExpired: hasMoreExpired)
+    }
+
+    /// Evicts what this core owes before a write runs. False if the write has to be refused.
+    private mutating func keepLimit(for growth: WriteGrowth, in scope: KeyScope, hasMoreExpired: Bool) -> Bool
+    {
         guard isOverLimit(of: scope, with: 0) else { return true }
         // Reserves have to be known as they are now.
         if memory.groups.isInUse { memory.rotate(on: &shard, at: instant) }
-        if !replication.importMode.isOn, memory.hasKeysToEvict(in: scope, with: shard) {
+        if !mode.isImporting, memory.hasKeysToEvict(in: scope, with: shard) {
             return growth == .asSent
                 || memory.keepSize(
-                    in: scope, isResult: growth == .result, on: &shard, locks: ordering.locks, at: now)
+                    in: scope, isResult: growth == .result, on: &shard, locks: locks, at: now)
         }
         if hasMoreExpired || compression.isFreeingMemory(of: shard, in: scope) {
             return growth == .asSent || !memory.isFarOver(scope, on: shard)
@@ -166,7 +191,7 @@ extension CoreState {
 
     mutating func evictBetweenCalls() {
         guard tuning.maxMemory > 0 || memory.groups.areEnforced, tuning.eviction.policy != .noEviction,
-            !keepsAllKeys, !conditions.contains(.loading)
+            !mode.keepsAllKeys, !conditions.contains(.loading)
         else { return }
         memory.evictBetweenCalls(on: &shard, at: now)
         performMemoryActions()
@@ -182,21 +207,23 @@ extension CoreState {
     private mutating func performMemoryActions() {
         active.insert(.memory)
         while !memory.actions.isEmpty, let action = memory.actions.next() {
-            switch perform(action, deliver: { _, _ in }) {
+            guard case .request(let request) = action else {
+                preconditionFailure("memory only makes requests")
+            }
+            switch request {
             case .evicted(let cycles):
                 statistics.counters.evictionCycles &+= cycles
                 noteLatency(cycles, of: .evictionCycle)
             case .slowDeletion(let cycles): noteLatency(cycles, of: .evictionDel)
             case .slowCompaction(let cycles): noteLatency(cycles, of: .activeDefragCycle)
             case .notice(let line): node.sink.logger(core: id.index).notice("\(line)")
-            case nil: break
             }
         }
     }
 
     var memorySettings: MemorySettings {
         MemorySettings(
-            limit: tuning.maxMemory, residentLimit: replication.configuredMaxMemory,
+            limit: tuning.maxMemory, residentLimit: mode.configuredMaxMemory,
             policy: tuning.eviction.policy,
             evictionCycles: tuning.evictionCycles, latencyCycles: tuning.latencyCycles,
             compaction: tuning.compaction)

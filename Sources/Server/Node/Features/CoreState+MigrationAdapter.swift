@@ -133,6 +133,6 @@ extension CoreState {
     }
 
     func isKeyLocked(_ key: [UInt8]) -> Bool {
-        !ordering.locks.isIdle && ordering.locks.isLocked(.init(hash: shard.hash(key.span.raw).rawValue))
+        !locks.isIdle && locks.isLocked(.init(hash: shard.hash(key.span.raw).rawValue))
     }
 }

@@ -168,7 +168,7 @@ extension CoreState {
         guard connections[index].order.isEmpty else {
             let ticket = connections[index].order.nextTicket
             let number = openDependencies(index)
-            return ordering.dependencies[number].noteMessage(message.command, before: ticket)
+            return dependencies[number].noteMessage(message.command, before: ticket)
         }
         publishEffects()
         replication.sendToReplicas(message.command)

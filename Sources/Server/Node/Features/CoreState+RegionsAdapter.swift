@@ -44,12 +44,12 @@ extension CoreState {
                 at: moment)
             performRegionActions()
         }
-        guard shard.reservesKeys, !pause.isActive, !ordering.locks.isWholeShardLocked else { return }
+        guard shard.reservesKeys, !pause.isActive, !locks.isWholeShardLocked else { return }
         let (facts, memory) = (regionShardFacts, (tuning.maxMemory, pressure.used))
         regions.purgeTombstones(
             on: &shard, effects: &effects, facts, olderThanMillis: tuning.region.tombstoneMillis,
             memory: memory
-        ) { !ordering.locks.isIdle && ordering.locks.isLocked(.init(hash: $0.rawValue)) }
+        ) { !locks.isIdle && locks.isLocked(.init(hash: $0.rawValue)) }
     }
 
     mutating func followOwnSlots() {
@@ -93,7 +93,7 @@ extension CoreState {
     }
 
     private var regionShardFacts: RegionShardFacts {
-        RegionShardFacts(databaseCount: tuning.databases, stripeWidth: cluster.stripeWidth, now: now)
+        RegionShardFacts(databaseCount: tuning.databases, stripeWidth: stripeWidth, now: now)
     }
 
     private mutating func receive(inRegion message: RegionMessage) {
@@ -120,7 +120,7 @@ extension CoreState {
             regionShardFacts, replication.isReplica || conditions.contains(.loading)
         )
         let part = regions.readExport(job, on: &shard, facts, isBeingReplaced: isBeingReplaced) {
-            !ordering.locks.isIdle && ordering.locks.isLocked(.init(hash: $0.rawValue))
+            !locks.isIdle && locks.isLocked(.init(hash: $0.rawValue))
         }
         publishEffects()
         regions.finishExport(part)

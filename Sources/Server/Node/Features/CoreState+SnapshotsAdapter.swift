@@ -23,7 +23,7 @@ extension CoreState {
             followCongestion()
         }
         if let ceiling = compression.loadCeiling(of: shard) {
-            snapshots.continueLoading(into: &shard, upTo: ceiling, stripeWidth: cluster.stripeWidth, at: now)
+            snapshots.continueLoading(into: &shard, upTo: ceiling, stripeWidth: stripeWidth, at: now)
         }
         performSnapshotActions()
     }

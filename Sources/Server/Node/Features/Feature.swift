@@ -88,7 +88,7 @@ extension CoreState {
         case .migration: isMigrationInUse
         case .snapshots: isSnapshotsInUse
         case .pause: pause.isActive || pause.isForTransaction
-        case .blocking: blocking.isInUse
+        case .blocking: !blocking.waiters.isEmpty || !waiterQueues.queued.isEmpty
         case .replication: isReplicationInUse
         case .caching: isCachingInUse
         }
@@ -99,16 +99,10 @@ extension CoreState {
         case .keyGroups: runKeyGroupsFeature()
         case .memory: runMemoryFeature()
         case .compression: runCompressionFeature()
-        case .aof: runAOFFeature()
         case .diskWaits: endDiskWaits()
-        case .cluster: runClusterFeature()
-        case .regions: runRegionsFeature()
-        case .migration: runMigrationFeature()
-        case .snapshots: runSnapshotsFeature()
-        case .pause: runPauseFeature()
         case .blocking: lookAfterWaiters()
-        case .replication: runReplicationFeature()
         case .caching: runCachingFeature()
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: runFeature(feature)
         }
     }
 
@@ -117,16 +111,51 @@ extension CoreState {
         case .keyGroups: keyGroups.isScanning ? .past : nil
         case .memory: memoryFeatureDeadline()
         case .compression: compressionDeadline
-        case .aof: aofFeatureDeadline()
         case .diskWaits: instant.advanced(byMillis: 1)
+        case .blocking: waitersDeadline
+        case .caching: cachingFeatureDeadline()
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: featureDeadline(feature)
+        }
+    }
+
+    mutating func answerOtherThreads() {
+        stopIfAsked()
+        reportIfAsked()
+    }
+
+    mutating func startDueJobs() {
+        saveIfDue()
+        rewriteIfDue()
+        if id == .first {
+            if !aof.logLoadProgress(nowSeconds: now.rawValue / 1000) { snapshots.logLoadProgress(at: moment) }
+            snapshots.logSaveProgress(at: instant)
+            flushIfDue()
+        }
+    }
+
+    mutating func runFeature(_ feature: Feature) {
+        switch feature {
+        case .aof: runAOFFeature()
+        case .cluster: runClusterFeature()
+        case .regions: runRegionsFeature()
+        case .migration: runMigrationFeature()
+        case .snapshots: runSnapshotsFeature()
+        case .pause: runPauseFeature()
+        case .replication: runReplicationFeature()
+        default: preconditionFailure("the request path runs this feature")
+        }
+    }
+
+    mutating func featureDeadline(_ feature: Feature) -> Instant? {
+        switch feature {
+        case .aof: aofFeatureDeadline()
         case .cluster: clusterFeatureDeadline()
         case .regions: regionsFeatureDeadline()
         case .migration: migrationFeatureDeadline()
         case .snapshots: snapshotsFeatureDeadline()
         case .pause: isInUse(.pause) ? instant.advanced(byMillis: pause.remaining(at: pauseTime)) : nil
-        case .blocking: waitersDeadline
         case .replication: replicationFeatureDeadline()
-        case .caching: cachingFeatureDeadline()
+        default: preconditionFailure("the request path runs this feature")
         }
     }
 }

@@ -227,7 +227,7 @@ extension CoreState {
         else { return false }
         return connections[index].order.isEmpty
             || flags.contains(.hasDependencies)
-                && ordering.dependencies[connections[index].dependencies].isScanning
+                && dependencies[connections[index].dependencies].isScanning
     }
 
     /// Replies cannot be held back once they are asked for.

@@ -26,7 +26,7 @@ extension CoreState {
 
     /// Tells the other cores whether anything waits behind a step that holds the whole shard: after each message, and in each turn.
     @inline(__always)
-    mutating func noteGate() { office.noteGate(hasWaiting: ordering.locks.hasWaitingAtGate) }
+    mutating func noteGate() { office.noteGate(hasWaiting: locks.hasWaitingAtGate) }
 
     // MARK: Receiving
 

@@ -8,6 +8,16 @@ import Wire
 
 // Requests in a batch that cannot run yet, because a step has locked their keys.
 extension CoreState {
+    /// An empty list of keys. It is missing here until it is given back, so its users may nest.
+    mutating func borrowKeys() -> [Locks.Key] { exchange(&spareKeys, with: []) }
+
+    mutating func giveBack(_ list: inout [Locks.Key]) {
+        list.removeAll(keepingCapacity: list.capacity <= Self.spareKeysMax)
+        swap(&list, &spareKeys)
+    }
+
+    private static var spareKeysMax: Int { 4096 }
+
     /// Whether a request of a batch has to wait for a step that holds one of its keys; if so it is set aside.
     @inline(never)
     mutating func waitsForLock(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID) -> Bool {
@@ -17,10 +27,10 @@ extension CoreState {
         else {
             return false
         }
-        var list = ordering.borrowKeys()
-        defer { ordering.giveBack(&list) }
+        var list = borrowKeys()
+        defer { giveBack(&list) }
         let hasKeys = listLockKeys(of: body.group(at: index), in: body, WatchList(), to: &list)
-        guard ordering.locks.areLocked(hasKeys ? list : nil) else { return false }
+        guard locks.areLocked(hasKeys ? list : nil) else { return false }
         setAside(at: index, &body, of: origin, hasKeys ? list : nil)
         return true
     }
@@ -31,7 +41,7 @@ extension CoreState {
         let single = outbox.smallBatch(for: origin)
         if body.requests[index].asker.isShare {
             single.waveTime = now
-            single.timeHold = ordering.holds.begin(at: now, isFenced: true)
+            single.timeHold = expiryPins.begin(at: now, isFenced: true)
         }
         single.body.take(index, from: &body)
         setAside(single, keys)
@@ -64,9 +74,9 @@ extension CoreState {
 
     /// Has a request wait for its keys.
     mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?) {
-        single.mark = ordering.holds.mark
+        single.mark = expiryPins.mark
         // In strict order the request waits for the whole shard, so that a later request for another key cannot overtake it.
-        ordering.locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
+        locks.wait(single, for: tuning.hasStrictOrder ? nil : keys)
         statistics.counters.requestsDelayedByCalls += 1
     }
 
@@ -89,12 +99,12 @@ extension CoreState {
         // It has been refused meanwhile.
         guard !batch.body.isEmpty else { return }
         followTime(to: Cycles.now())
-        let stopped = (batch.waveTime.take() ?? ordering.holds.timeOfWave(since: batch.mark)).map {
+        let stopped = (batch.waveTime.take() ?? expiryPins.timeOfWave(since: batch.mark)).map {
             clock.stop(at: $0)
         }
         batch.body.mayLend = true
         serveAll(&batch.body, of: batch.origin, mayWait: false)
-        ordering.holds.end(batch.timeHold.take())
+        expiryPins.end(batch.timeHold.take())
         if let stopped {
             clock.resume(stopped)
             // Blocked clients were not served while the clock was stopped.

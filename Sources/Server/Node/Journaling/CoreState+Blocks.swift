@@ -61,10 +61,10 @@ extension CoreState {
     /// For a command of a transaction that its connection executes: returns the step that holds the command's keys.
     mutating func beginCollecting(forTransactionOf call: borrowing Call) -> Step? {
         guard !journaling.isCollecting, !effects.isInTransaction else { return nil }
-        var list = ordering.borrowKeys()
-        defer { ordering.giveBack(&list) }
+        var list = borrowKeys()
+        defer { giveBack(&list) }
         let key = listLockKeys(of: call, to: &list) ? list.first : nil
-        guard let holder = ordering.locks.holder(of: key) else { return nil }
+        guard let holder = locks.holder(of: key) else { return nil }
         beginCollecting(for: holder.part(of: id))
         return holder
     }
@@ -80,7 +80,7 @@ extension CoreState {
             removals.append(($0, $1.copied(), $2.copied()))
         }
         for (database, key, field) in removals {
-            let holder = ordering.locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
+            let holder = locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
             if let holder, holder.work.relay != nil {
                 holder.part(of: id).expired.append((database, key, field))
             } else if let holder, !holder.part(of: id).audience.isEmpty {

@@ -55,13 +55,13 @@ extension CoreState {
         guard effects.count > 0 else { return }
         node.journal.append(
             effects.writer.buffer.bytes, for: journaling.audience, databases: effects.databases)
-        if cluster.isOn, effects.hasWrites { noteLastWrite() }
+        if isInCluster, effects.hasWrites { noteLastWrite() }
         effects.removeAll()
     }
 
     /// The journal ends with a client's write. A cluster's primary that stops says where the last one is, since a replica that lacks
     /// only pings, messages and removals has lost nothing.
     func noteLastWrite() {
-        if cluster.isOn { panel.lastWriteOffset.store(node.journal.offset, ordering: .relaxed) }
+        if isInCluster { panel.lastWriteOffset.store(node.journal.offset, ordering: .relaxed) }
     }
 }

@@ -71,7 +71,7 @@ extension CoreState {
     /// In each turn while a script is overdue: answers BUSY to all that waits for keys here. Its place stays in the lock table, empty.
     @inline(never)
     mutating func refuseWaiters() {
-        guard !ordering.locks.isIdle || exclusive.hasWaiting, let error = node.scripting.running.busyError
+        guard !locks.isIdle || exclusive.hasWaiting, let error = node.scripting.running.busyError
         else {
             return
         }
@@ -82,7 +82,7 @@ extension CoreState {
         func isCaller(_ client: SocketID?, on core: CoreID) -> Bool {
             callers.contains { $0.core == core && $0.socket == client }
         }
-        for visitor in ordering.locks.visitors {
+        for visitor in locks.visitors {
             switch visitor {
             case .call(let step):
                 guard step.part(of: id).state == .waiting else { continue }
@@ -113,7 +113,7 @@ extension CoreState {
 
     private mutating func refuse(_ waiting: HopBatch, with error: String) {
         guard !waiting.body.isEmpty, !waiting.body.requests.contains(where: \.isRefusalExempt) else { return }
-        ordering.holds.end(waiting.timeHold.take())
+        expiryPins.end(waiting.timeHold.take())
         let batch = HopBatch(origin: waiting.origin)
         swap(&batch.body, &waiting.body)
         refuseAll(&batch.body, with: error)

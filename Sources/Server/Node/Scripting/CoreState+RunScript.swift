@@ -63,22 +63,22 @@ extension CoreState {
             preconditionFailure("the hold is for a script")
         }
         let place = hold.step?.part(of: id).place
-        ordering.locks.setUnused(true, place)
+        locks.setUnused(true, place)
         judge(&request, copy.arguments)
-        ordering.locks.setUnused(false, place)
+        locks.setUnused(false, place)
         followTime(to: Cycles.now())
         runScript(request, copy.arguments, under: hold, replying: .later)
     }
 
     /// Whether a script of this shard could take what it needs at once, should it have to stop halfway.
     func mayRunWithoutLock(_ request: ScriptRequest, _ arguments: Arguments) -> Bool {
-        guard !ordering.locks.isIdle else { return true }
+        guard !locks.isIdle else { return true }
         // A core runs one script at a time, and a step that has kept only its keys may have more to run.
         guard request.script.reach == .declared, request.keyCount > 0, scripting.suspended == nil,
             scripting.narrowed?.state != .holding
         else { return false }
         for key in 3..<(3 + request.keyCount)
-        where ordering.locks.isLocked(hash: shard.hash(arguments[key]).rawValue) {
+        where locks.isLocked(hash: shard.hash(arguments[key]).rawValue) {
             return false
         }
         return true
@@ -108,13 +108,13 @@ extension CoreState {
         let part = Part(core: id, keyIndices: keys == nil ? nil : [])
         let step = Step(
             .hold(hold), parts: [part], isWrite: true, origin: id, at: now, answering: (client, 0, .v2))
-        let (place, holds) = ordering.locks.announce(step, keys: keys)
+        let (place, holds) = locks.announce(step, keys: keys)
         (part.place, hold.step) = (place, step)
         precondition(holds, "a script without a lock runs only while nobody holds what it needs")
         (part.state, hold.time) = (.holding, time)
         _ = step.handle(.answered(.done), on: id)
         part.looked = time.now
-        part.timeHold = ordering.holds.begin(at: time.now, isFenced: false)
+        part.timeHold = expiryPins.begin(at: time.now, isFenced: false)
         node.multiWrites.begin(on: id)
         joinBlock(of: step, part)
         step.audience = part.audience
@@ -138,7 +138,7 @@ extension CoreState {
             request: consume request, interpreter: interpreter, time: time,
             beganCycles: Cycles.now(),
             holder: holder)
-        if holder == nil, !ordering.locks.isIdle {
+        if holder == nil, !locks.isIdle {
             run.keysBesideSteps = (3..<(3 + run.request.keyCount)).map {
                 Locks.Key(hash: shard.hash(arguments[$0]).rawValue)
             }

@@ -22,7 +22,7 @@ extension CoreState {
     /// Something took so many cycles.
     mutating func noteLatency(_ cycles: UInt64, of event: LatencyEvent) {
         guard cycles >= tuning.latencyCycles else { return }
-        admin.noteLatency(of: event, millis: Int64(Cycles.micros(cycles) / 1000), at: now)
+        latency.note(event, millis: Int64(Cycles.micros(cycles) / 1000), at: now)
     }
 
     /// A command of a connection here took long enough for the slow log, the latency monitor or the clock.

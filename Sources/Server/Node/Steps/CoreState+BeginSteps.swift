@@ -76,7 +76,7 @@ extension CoreState {
         if verdict != .now { launchLockingWave() }
         // The results of a batch are judged alike.
         if result != nil, ordering.relay.groups ?? groups != groups { launchRelay() }
-        let (version, width) = (connections[index].reply.version, cluster.stripeWidth)
+        let (version, width) = (connections[index].reply.version, stripeWidth)
         while !ordering.relay.append(
             call, version: version, on: shard, coreCount: coreCount, stripeWidth: width)
         {
@@ -98,7 +98,7 @@ extension CoreState {
 
     /// Whether commands may wait for the end of the turn, to share a step. A region stamps each write in its own.
     var sharesSteps: Bool {
-        coreCount > 1 && tuning.ordersMultiShardCalls && !cluster.isOn && !conditions.contains(.region)
+        coreCount > 1 && tuning.ordersMultiShardCalls && !isInCluster && !conditions.contains(.region)
     }
 
     mutating func launchRelay() {
@@ -131,7 +131,7 @@ extension CoreState {
         finish: @escaping StepTask.Body
     ) -> Step? {
         // Not in the middle of a transaction.
-        if coreCount == 1, ordering.locks.isIdle {
+        if coreCount == 1, locks.isIdle {
             performTask(body)
             whileHeld(&self)
             finish(&self)

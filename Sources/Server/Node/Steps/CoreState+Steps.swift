@@ -84,15 +84,15 @@ extension CoreState {
         if case .round(let round) = step.work { takeShares(of: round, for: part, step) }
         queueTime(of: part, step)
         guard takesLocks(step) else { return arrive(step) }
-        var list = ordering.borrowKeys()
+        var list = borrowKeys()
         let hasKeys = listLockKeys(of: part, step, in: &list)
-        if step.dependence == .alone, !ordering.locks.areLocked(hasKeys ? list : nil) {
-            ordering.giveBack(&list)
+        if step.dependence == .alone, !locks.areLocked(hasKeys ? list : nil) {
+            giveBack(&list)
             arrive(step)
             return serveWaiters()
         }
-        let (place, holds) = ordering.locks.announce(step, keys: hasKeys ? list : nil)
-        ordering.giveBack(&list)
+        let (place, holds) = locks.announce(step, keys: hasKeys ? list : nil)
+        giveBack(&list)
         part.place = place
         guard holds else { return }
         arrive(step)
@@ -148,17 +148,17 @@ extension CoreState {
                 part.state == .holding || part.state == .refused,
                 "a part releases its keys once, and after it has got them")
             if part.state == .holding { part.state = .released }
-            ordering.holds.end(part.timeHold.take())
+            expiryPins.end(part.timeHold.take())
             keepStores(of: part, step)
             guard let place = part.place.take() else { continue }
             if case .relay = step.work { recordExpired(of: part) }
-            if ordering.locks.keys(of: place) == nil {
+            if locks.keys(of: place) == nil {
                 // Both have waited, and the next step may take the whole shard again.
                 if effects.isOn { expireBetweenCalls() }
                 evictBetweenCalls()
             }
-            if !blocking.queued.isEmpty { serveDeferredWaiters(after: step) }
-            serve(ordering.locks.finish(place), ended: &ended)
+            if !waiterQueues.queued.isEmpty { serveDeferredWaiters(after: step) }
+            serve(locks.finish(place), ended: &ended)
         }
     }
 
@@ -180,7 +180,7 @@ extension CoreState {
         guard let place = step.part(of: id).place else { return }
         var ended: [Step] = []
         scripting.narrowed = step.part(of: id)
-        serve(ordering.locks.narrow(place, to: keys), ended: &ended)
+        serve(locks.narrow(place, to: keys), ended: &ended)
         for step in ended { release(step) }
         serveDeferredWaiters()
     }
@@ -229,8 +229,8 @@ extension CoreState {
             var terms = RelayBatch.Terms(side: side, mayLeave: isUnobserved, cyclesMax: tuning.milliCycles)
             if relay.batch.hasJudgedResults(on: side) {
                 // Between two members the batch's keys may be evicted too, since they may be all there are.
-                ordering.locks.setUnused(isOverMemory && relay.batch.mayLoseKeys(on: side), part.place)
-                defer { ordering.locks.setUnused(false, part.place) }
+                locks.setUnused(isOverMemory && relay.batch.mayLoseKeys(on: side), part.place)
+                defer { locks.setUnused(false, part.place) }
                 judgeResults(of: relay.batch, like: relay.lastResults[side].member, &terms)
             }
             chooseExpiryView(for: step.flags)

@@ -45,8 +45,8 @@ extension CoreState {
             return .wait
         }
         guard flags.contains(.hasDependencies) else { return .now }
-        var keys = ordering.borrowKeys()
-        defer { ordering.giveBack(&keys) }
+        var keys = borrowKeys()
+        defer { giveBack(&keys) }
         listKeys(of: transaction, in: &keys)
         let verdict = verdict(on: transaction.wantsAllKeys ? nil : keys, of: index)
         guard verdict == .behindSteps else { return verdict }
@@ -125,8 +125,8 @@ extension CoreState {
             isWrite: transaction.mayWrite, isReplayed: transaction.isReplayed)
         if isDirect { return ordering.locking.add(member, of: connections[index].socket) }
         if hasStalledCores() { member.needsStalledCore = needsStalledCore(transaction.commands.body) }
-        var keys = ordering.borrowKeys()
-        defer { ordering.giveBack(&keys) }
+        var keys = borrowKeys()
+        defer { giveBack(&keys) }
         listKeys(of: transaction, in: &keys)
         joinLockingWave(index, member, keys: transaction.wantsAllKeys ? nil : keys)
     }
@@ -138,11 +138,11 @@ extension CoreState {
     // MARK: On the connection's core
 
     private func mustWait(_ transaction: Transaction) -> Bool {
-        guard !ordering.locks.isIdle else { return false }
+        guard !locks.isIdle else { return false }
         var keys: [Locks.Key] = []
         return !listLockKeys(
             of: 0..<transaction.count, in: transaction.commands.body, transaction.watched, to: &keys)
-            || ordering.locks.areLocked(keys)
+            || locks.areLocked(keys)
     }
 
     /// All of it is here, and nobody holds a key of it: no other core hears of it.
@@ -218,7 +218,7 @@ extension CoreState {
                     let (request, start) = (body.requests[index], body.replies.buffer.count)
                     state.serveOne(at: index, &body, of: origin)
                     guard exec.asker.isShare, !request.asker.isShare else { continue }
-                    state.ordering.answerLengths.append(body.replies.buffer.count - start)
+                    state.answerLengths.append(body.replies.buffer.count - start)
                 }
             }
         }
@@ -226,7 +226,7 @@ extension CoreState {
             _ = statistics.noteCall(StatIndex(.exec), tracksLatency: tuning.tracksLatency)
         }
         guard shard.awaited.hasWritten, !exec.flags.contains(.holdsKeys) else { return }
-        if exec.asker.isShare { blocking.followsShare = true }
+        if exec.asker.isShare { waiterQueues.followsShare = true }
         serveWaiters()
     }
 

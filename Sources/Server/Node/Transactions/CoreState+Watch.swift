@@ -45,9 +45,9 @@ extension CoreState {
     }
 
     private func isLocked(_ call: borrowing Call) -> Bool {
-        guard !ordering.locks.isIdle else { return false }
+        guard !locks.isIdle else { return false }
         let keys = 1..<call.arguments.count
-        return keys.contains { ordering.locks.isLocked(hash: shard.hash(call.arguments[$0]).rawValue) }
+        return keys.contains { locks.isLocked(hash: shard.hash(call.arguments[$0]).rawValue) }
     }
 
     /// Whether a request reads nothing before the client's watches have begun. Otherwise a key could change between a read and a
@@ -62,7 +62,7 @@ extension CoreState {
 
     /// A WATCH among the requests of another core.
     mutating func serve(_ watch: Watch, at index: Int, _ body: inout HopBatch.Body, mayWait: Bool) {
-        guard mayWait, watch.keys.contains(where: { ordering.locks.isLocked(hash: $0.hash.rawValue) }) else {
+        guard mayWait, watch.keys.contains(where: { locks.isLocked(hash: $0.hash.rawValue) }) else {
             return begin(watch)
         }
         let single = HopBatch(origin: watch.origin)
@@ -70,7 +70,7 @@ extension CoreState {
         single.body.attach(.watch(watch, isBehind: false))
         body.requests[index].asker = .nobody
         // For the whole shard, so that no later read overtakes it.
-        ordering.locks.wait(single, for: nil)
+        locks.wait(single, for: nil)
     }
 
     private mutating func begin(_ watch: Watch) {

@@ -26,13 +26,13 @@ extension CoreState {
     mutating func serveAll(_ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool) {
         let (count, ahead) = (body.requests.count, shard.lookahead)
         if count > 1 { beginPrefetch(of: body.requests) }
-        let firstAnswer = ordering.answerLengths.count
+        let firstAnswer = answerLengths.count
         statistics.cyclesMark = Cycles.now()
         for index in 0..<count {
             if let next = ahead.entry(behind: index, of: count) { prefetchEntry(of: body.requests[next]) }
             if let next = ahead.value(behind: index, of: count) { prefetchValue(of: body.requests[next]) }
             if !body.requests[index].isServedApart,
-                ordering.locks.isIdle && !body.requests[index].needsMemory
+                locks.isIdle && !body.requests[index].needsMemory
                     || mayRun(at: index, &body, of: origin, mayWait: mayWait)
             {
                 if isPlain(at: index, in: body) {
@@ -42,7 +42,7 @@ extension CoreState {
                 } else {
                     serveAttached(at: index, &body, of: origin, mayWait: mayWait)
                 }
-                if ordering.answerLengths.count > firstAnswer {
+                if answerLengths.count > firstAnswer {
                     endShare(at: index, &body, from: firstAnswer)
                 }
             }
@@ -64,16 +64,16 @@ extension CoreState {
     /// Moves the lengths of a share's answers behind its reply, if there are several.
     @inline(__always)
     private mutating func endShare(at index: Int, _ body: inout HopBatch.Body, from first: Int) {
-        let count = ordering.answerLengths.count &- first
+        let count = answerLengths.count &- first
         if count > 1 {
             body.requests[index].answerCount = UInt32(count)
-            for place in first..<ordering.answerLengths.count {
-                let length = UInt64(truncatingIfNeeded: ordering.answerLengths[place])
+            for place in first..<answerLengths.count {
+                let length = UInt64(truncatingIfNeeded: answerLengths[place])
                 body.replies.buffer.append(word: length, length: 8)
             }
         }
-        if first == 0 { ordering.answerLengths.removeAll(keptMax: 1 << 12) }
-        ordering.answerLengths.truncate(to: first)
+        if first == 0 { answerLengths.removeAll(keptMax: 1 << 12) }
+        answerLengths.truncate(to: first)
     }
 
     /// False if a request is refused, or is set aside: then its reply comes later, in a batch of its own.
@@ -81,7 +81,7 @@ extension CoreState {
     private mutating func mayRun(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool)
         -> Bool
     {
-        if mayWait, !ordering.locks.isIdle, waitsForLock(at: index, &body, of: origin) { return false }
+        if mayWait, !locks.isIdle, waitsForLock(at: index, &body, of: origin) { return false }
         return !body.requests[index].needsMemory || !isOverMemory
             || judgeWrite(at: index, &body)
     }
@@ -214,14 +214,14 @@ extension CoreState {
             end(charge, of: &replies, since: start, lentBytes: lentBytes, keyCount: keyCount)
         }
         if !isPlain, isShare, request.isServedApart, !answersByKey {
-            ordering.answerLengths.append(replies.buffer.count - start)
+            answerLengths.append(replies.buffer.count - start)
         }
         return spent
     }
 
     @inline(__always)
     private mutating func getEach(_ call: borrowing Call, reply: inout ReplyWriter) {
-        Executor.getEach(call, on: &shard, reply: &reply) { ordering.answerLengths.append($0) }
+        Executor.getEach(call, on: &shard, reply: &reply) { answerLengths.append($0) }
     }
 
     /// Counts a reply against its client's limit, or abandons it.
@@ -235,9 +235,9 @@ extension CoreState {
         guard isAbandoned else { return }
         for placed in shard.loans.take() ?? [] { shard.endLoan(placed.loan) }
         // The error is the first key's answer.
-        let first = ordering.answerLengths.count - keyCount
+        let first = answerLengths.count - keyCount
         for key in 0..<keyCount {
-            ordering.answerLengths[first + key] = key == 0 ? replies.buffer.count - start : 0
+            answerLengths[first + key] = key == 0 ? replies.buffer.count - start : 0
         }
     }
 }

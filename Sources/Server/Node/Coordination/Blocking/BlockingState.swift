@@ -2,7 +2,7 @@ import CacheTables
 import Keyspace
 import Reactor
 
-/// One core's part in blocking commands. docs/blocking.md describes the whole.
+/// One core's blocked clients. docs/blocking.md describes the whole.
 ///
 ///     client's core                          core of each key
 ///     attempt: an ordinary command ───────▶  replies, or says what it would wait for (`Wait`)
@@ -12,8 +12,6 @@ import Reactor
 ///
 /// Bound: one waiter for each connection.
 struct BlockingState {
-    // MARK: As the client's core
-
     var attempts: [SocketID: Waiter.Attempt] = [:]
     var waiters: [SocketID: Waiter] = [:]
     /// Why waits end whose waiters another core had claimed at that moment.
@@ -24,8 +22,10 @@ struct BlockingState {
     var wasReplica = false
     var routesVersion: UInt64 = 0
 
-    // MARK: As the keys' core
+}
 
+/// The clients of any core that are blocked on one shard's keys. Lives on that shard's core.
+struct WaiterQueues {
     /// The waiters in the queues of `Shard.awaited`, by their numbers.
     var queued = FlatMap<UInt64, Waiter>()
     /// Written keys whose waiters could not be served yet: a lock, a pause or a slot migration is in the way.
@@ -34,10 +34,6 @@ struct BlockingState {
     var followsShare = false
     /// When all waiters are tried again, for keys that expired or were evicted or loaded.
     var nextSweep = Instant(nanoseconds: 0)
-
-    init() {}
-
-    var isInUse: Bool { !waiters.isEmpty || !queued.isEmpty }
 
     /// Brings the next sweep forward, but keeps sweeps 20 ms apart.
     mutating func sweep(inMillis millis: UInt64, from now: Instant) {

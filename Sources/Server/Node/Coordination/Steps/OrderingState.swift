@@ -6,18 +6,11 @@ import Wire
 
 typealias Locks = LockTable<Step, HopBatch>
 
-/// What a core keeps for the steps it has begun or takes part in.
+/// What a core keeps for the waves and steps that it begins.
 struct OrderingState: ~Copyable {
-    /// Above this many elements a list that is lent out is not kept.
-    private static let elementsKept = 4096
     private static let recentMax = 64
     private static let recentBytesMax = 2048
 
-    /// Who may touch this shard's keys, and in which order.
-    var locks = Locks()
-    /// This shard is counted in `MultiWrites` as nearly full.
-    var isNearlyFull = false
-    var holds: TimeHolds
     /// The cores that have been in one turn for long, and when they were last looked for.
     var stalled = (cores: [CoreID](), at: UnixMillis(rawValue: 0))
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
@@ -29,8 +22,6 @@ struct OrderingState: ~Copyable {
     /// The keys of `locking`, while clients are blocked.
     var lockingKeys = KeyFilter()
     var relay = OpenRelay()
-    /// By `Connection.dependencies`.
-    var dependencies = DependencyTable()
 
     /// The latest small steps that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
     /// one to free them: the allocator is much faster when a thread frees its own memory.
@@ -40,12 +31,9 @@ struct OrderingState: ~Copyable {
     // The rest is memory that every step needs for a moment. What is lent out is missing here meanwhile, so steps may nest.
     var split = KeySplit()
     var execShares = ExecShares()
-    /// The lengths of the answers to the shares that are being served.
-    var answerLengths = ReusedList<Int>()
-    private var keys: [Locks.Key] = []
     private var writer = ReplyWriter(version: .v2)
 
-    init(inbox: Inbox) { holds = TimeHolds(inbox: inbox) }
+    init() {}
 
     /// Keeps a step that has just begun, if it is small, in place of the oldest.
     mutating func keepRecent(_ step: Step) {
@@ -53,18 +41,6 @@ struct OrderingState: ~Copyable {
         if recent.isEmpty { recent = Array(repeating: nil, count: Self.recentMax) }
         recent[nextRecent] = step
         nextRecent = (nextRecent + 1) % Self.recentMax
-    }
-
-    /// An empty list of keys.
-    mutating func borrowKeys() -> [Locks.Key] {
-        var list: [Locks.Key] = []
-        swap(&list, &keys)
-        return list
-    }
-
-    mutating func giveBack(_ list: inout [Locks.Key]) {
-        list.removeAll(keepingCapacity: list.capacity <= Self.elementsKept)
-        swap(&list, &keys)
     }
 
     /// An empty writer.
