@@ -22,7 +22,7 @@ final class Digest: Sendable {
     func follow(_ machine: Machine) {
         machine.node.journal.witness.withLock { $0 = { self.note("journal", $0) } }
         for (index, cpu) in machine.cpus.enumerated() {
-            cpu.core.state.office.witness = { self.note($0, to: index) }
+            cpu.core.state.base.office.witness = { self.note($0, to: index) }
         }
     }
 

@@ -38,7 +38,7 @@ extension Simulation {
         }
         if !wrongCounts.isEmpty { history.report(Finding(.count, wrongCounts.joined(separator: "; "))) }
         try require("CONFIG", "SET", "maxmemory", "0", "key-group", "")
-        for cpu in primary.cpus { cpu.core.state.tuning.expiresActively = false }
+        for cpu in primary.cpus { cpu.core.state.base.tuning.expiresActively = false }
         var leftOvers: [String] = []
         try? wait(for: "rest") { [self] in
             leftOvers = primary.cpus.flatMap { $0.core.state.leftOvers }
@@ -93,7 +93,7 @@ extension Simulation {
     }
 
     private func judgeCopies(of reference: Reference) throws {
-        for cpu in primary.cpus { cpu.core.state.shard.witness = nil }
+        for cpu in primary.cpus { cpu.core.state.own.shard.witness = nil }
         func judge(_ name: String) -> CopyJudge {
             let latest = scheduler.clockSteps.reduce(scheduler.wallMillis) { max($0, $1.from + 200) }
             return CopyJudge(name, of: reference, wallMillisMax: latest)

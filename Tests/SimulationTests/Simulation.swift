@@ -94,18 +94,18 @@ final class Simulation {
 
     private func prepare() throws {
         for cpu in primary.cpus {
-            cpu.core.state.shard.witness = Witness(history, core: cpu.index)
+            cpu.core.state.own.shard.witness = Witness(history, core: cpu.index)
             if scenario[.keptSteps] { cpu.core.state.lending.absenceMillis = 10 }
         }
         scheduler.actOutside = { [unowned self] in act() }
         scheduler.afterTurn = { [unowned self] cpu in
             guard cpu.world === primary.world, cpu.core.state.lending.isHome else { return }
             history.memory.clientBytes.merge(
-                [cpu.index: cpu.core.state.memory.clientBytes], uniquingKeysWith: max)
-            history.sampleMemory(cpu.core.state.shard, of: cpu.index, before: nil)
+                [cpu.index: cpu.core.state.own.memory.clientBytes], uniquingKeysWith: max)
+            history.sampleMemory(cpu.core.state.own.shard, of: cpu.index, before: nil)
             let bytes =
-                cpu.core.state.statistics.counters.bytesReceived
-                + cpu.core.state.statistics.counters.bytesSent
+                cpu.core.state.base.statistics.counters.bytesReceived
+                + cpu.core.state.base.statistics.counters.bytesSent
             if history.waits.isIdle(afterTurnOf: cpu.index, bytes: bytes, at: scheduler.monotonic) {
                 history.report(Finding(.idleWait, standstill))
             }

@@ -50,8 +50,8 @@ import Testing
         #expect(!slow.isClosed)
         var held = 0
         for index in 0..<cores {
-            for slot in harness.cores[index].state.connections.indices {
-                held += harness.cores[index].state.connections[slot].outputBytes
+            for slot in harness.cores[index].state.clients.connections.indices {
+                held += harness.cores[index].state.clients.connections[slot].outputBytes
             }
         }
         #expect(held < 2 << 20, "8 MB were asked for, \(held) bytes are held")

@@ -17,7 +17,7 @@ struct EvictionSimulationTests {
 
     /// Lowers the limit of a core, and leaves a turn hardly any time to get there.
     private func lower(_ limit: Int, core index: Int, _ harness: NodeHarness) {
-        var tuning = harness.cores[index].state.tuning
+        var tuning = harness.cores[index].state.base.tuning
         tuning.maxMemory = limit
         tuning.evictionCycles = 0
         harness.retune(index, tuning)
@@ -29,13 +29,13 @@ struct EvictionSimulationTests {
             let tag = "{\(number)}"
             let key = Array(tag.utf8)
             // Unsafe: bytes of UInt8 have no padding.
-            if unsafe harness.cores[0].state.owner(of: key.span.bytes).index == core { return tag }
+            if unsafe harness.cores[0].state.base.owner(of: key.span.bytes).index == core { return tag }
         }
         preconditionFailure("no tag for core \(core)")
     }
 
     private func used(_ harness: NodeHarness) -> [Int] {
-        (0..<harness.cores.count).map { harness.cores[$0].state.shard.usedBytes }
+        (0..<harness.cores.count).map { harness.cores[$0].state.own.shard.usedBytes }
     }
 
     /// Writes keys of a tag in batches. Answers how many were refused, and the most bytes there were after a batch.
@@ -68,7 +68,7 @@ struct EvictionSimulationTests {
         #expect(second.refused == 0 && second.most <= Self.limit + Self.limit / 64)
         #expect(used(harness)[1] > Self.limit / 2, "\(used(harness))")
         #expect(harness.sum { $0.shard.evicted } > 10_000)
-        for index in 0..<2 { #expect(harness.cores[index].state.shard.checkInvariants() == []) }
+        for index in 0..<2 { #expect(harness.cores[index].state.own.shard.checkInvariants() == []) }
         #expect(harness.leftOvers == [])
     }
 
@@ -88,7 +88,7 @@ struct EvictionSimulationTests {
         let (refused, most) = write(0..<60_000, tags[1], harness, peer)
         #expect(refused > 0)
         #expect(most <= Self.limit + Self.limit / 64)
-        let evictable = (0..<2).reduce(0) { $0 + harness.cores[$1].state.shard.evictableCount }
+        let evictable = (0..<2).reduce(0) { $0 + harness.cores[$1].state.own.shard.evictableCount }
         #expect(evictable == 0, "\(evictable) keys might have gone instead")
         #expect(
             harness.ask(peer, ["SET", "\(tags[1])more", String(repeating: "v", count: 300)]).hasPrefix("-OOM")
@@ -104,7 +104,7 @@ struct EvictionSimulationTests {
         _ = write(0..<12_000, tags[0], harness, peer)
         _ = write(0..<12_000, tags[1], harness, peer)
         for index in 0..<2 {
-            var tuning = harness.cores[index].state.tuning
+            var tuning = harness.cores[index].state.base.tuning
             tuning.maxMemory = Self.limit / 4
             harness.retune(index, tuning)
         }

@@ -82,11 +82,11 @@ import Wire
 
     @Test func writesWaitWhileTheCoreWithTheWriterIsStalled() throws {
         let harness = try start(1, .everySecond)
-        var tuning = harness.cores[1].state.tuning
+        var tuning = harness.cores[1].state.base.tuning
         tuning.log.backlogBytesMax = 1000
         harness.retune(1, tuning)
         // The first core takes the writer back to apply settings.
-        harness.retune(0, harness.cores[0].state.tuning)
+        harness.retune(0, harness.cores[0].state.base.tuning)
         let peer = harness.connect(core: 1)
         for _ in 0..<200 {
             peer.send(commands: "SET a 1")
@@ -110,8 +110,8 @@ import Wire
         for _ in 0..<turns { harness.step() }
         harness.beginStep { state in
             state.stopAOFForFullSync()
-            state.conditions.insert(.loading)
-            state.shard.empty()
+            state.base.conditions.insert(.loading)
+            state.own.shard.empty()
         }
         harness.wait(millis: 1500)
         #expect(harness.sum { $0.aof.writer.isOn || $0.feedsAOF ? 1 : 0 } == 0)

@@ -127,7 +127,7 @@ import Wire
         node.harness.settle()
         for peer in peers { for _ in 0..<200 { peer.send(commands: command) } }
         for _ in 0..<20 { node.harness.step() }
-        var tuning = node.harness.cores[0].state.tuning
+        var tuning = node.harness.cores[0].state.base.tuning
         tuning.maxMemory = 1
         tuning.eviction.policy = .allKeysRandom
         for core in 0..<2 { node.harness.retune(core, tuning) }

@@ -21,7 +21,7 @@ import Testing
         #expect(harness.ask(harness.connect(core: 0), request) == "+OK\r\n")
         let limit = used(harness) + room
         for core in 0..<cores {
-            var tuning = harness.cores[core].state.tuning
+            var tuning = harness.cores[core].state.base.tuning
             (tuning.maxMemory, tuning.eviction) = (limit, EvictionRules(policy: policy))
             harness.retune(core, tuning)
         }
@@ -63,7 +63,7 @@ import Testing
                 #expect(write(harness, on: writers, round: round) == Array(repeating: ":8000", count: 8))
                 #expect(used(harness) <= limit + limit / 64)
             }
-            shares.append(harness.cores[cores - 1].state.shard.keyCount)
+            shares.append(harness.cores[cores - 1].state.own.shard.keyCount)
         }
         #expect(shares[0] > room / 8000 / 2, "one shard may have most of the memory")
         #expect(shares[1] < shares[0] * 2 / 3, "\(shares)")

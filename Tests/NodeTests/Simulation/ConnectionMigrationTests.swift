@@ -36,7 +36,7 @@ import Testing
                 #expect(!reply.isEmpty && !reply.hasPrefix("-"))
             }
         }
-        let count = harness.cores[core].state.connectionCount
+        let count = harness.cores[core].state.clients.connectionCount
         #expect(count == 1 && migrations(harness) == (core == 2 ? 0 : 1) && harness.leftOvers == [])
     }
 

@@ -67,7 +67,7 @@ import Testing
     func theEventsOfAKeyKeepTheirOrder(seed: UInt64) throws {
         let (harness, keys) = try start(seed: seed, cores: 4)
         for core in 0..<4 {
-            var tuning = harness.cores[core].state.tuning
+            var tuning = harness.cores[core].state.base.tuning
             tuning.keyEvents = KeyEventClasses(letters: "Kl")
             harness.retune(core, tuning)
         }

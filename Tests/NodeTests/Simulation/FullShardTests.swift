@@ -45,7 +45,7 @@ import Testing
         #expect(harness.ask(peer, ["EXISTS", Self.second]) == ":0\r\n")
         #expect(harness.ask(peer, ["MSET", Self.first, "5", Self.full, "6"]) == "+OK\r\n")
         #expect(harness.ask(peer, ["MGET", Self.first, Self.full]) == "*2\r\n$1\r\n5\r\n$1\r\n6\r\n")
-        for core in 0..<2 { #expect(harness.cores[core].state.shard.checkInvariants() == []) }
+        for core in 0..<2 { #expect(harness.cores[core].state.own.shard.checkInvariants() == []) }
         #expect(harness.leftOvers == [])
     }
 
@@ -68,7 +68,7 @@ import Testing
         peers[0].send(RequestText.bytes(["MGET", Self.first, Self.second, third, Self.full]))
         harness.settle()
         #expect(peers[0].lines.dropFirst() == ["*4", "$1", "1", "$-1", "$1", "3", "$1", "1"])
-        for core in 0..<2 { #expect(harness.cores[core].state.shard.checkInvariants() == []) }
+        for core in 0..<2 { #expect(harness.cores[core].state.own.shard.checkInvariants() == []) }
         #expect(harness.leftOvers == [])
     }
 

@@ -54,7 +54,7 @@ import Testing
         let request = RequestText.bytes(["SET", harness.tag(of: 1), String(repeating: "v", count: 100_000)])
         for _ in 0..<25 { peer.send(request) }
         while harness.step(except: 1) {}
-        let waiting = harness.cores[0].state.connections[ConnectionIndex(0)].carry.count
+        let waiting = harness.cores[0].state.clients.connections[ConnectionIndex(0)].carry.count
         #expect(waiting > 0 && waiting < 2 * request.count)
         #expect(harness.ask(peer) == String(repeating: "+OK\r\n", count: 25))
     }
@@ -78,9 +78,9 @@ import Testing
         #expect(harness.ask(peer, ["SET", key, "small"]) == "+OK\r\n")
         peer.send(RequestText.bytes(["SET", key, String(repeating: "v", count: 100_000)]))
         while harness.step(except: 1) {}
-        let whileAway = harness.cores[0].state.bufferPool.bytes
+        let whileAway = harness.cores[0].state.clients.bufferPool.bytes
         #expect(harness.ask(peer) == "+OK\r\n")
-        let afterwards = harness.cores[0].state.bufferPool.bytes
+        let afterwards = harness.cores[0].state.clients.bufferPool.bytes
         #expect(whileAway < 100_000 && afterwards >= 100_000)
     }
 }

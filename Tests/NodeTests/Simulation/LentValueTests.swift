@@ -36,14 +36,14 @@ import Testing
             reader.window = 100
             reader.send(RequestText.bytes(request) + RequestText.bytes(["PING"]))
             harness.settle()
-            let lentBytes = harness.cores[owner].state.shard.lentBytes
+            let lentBytes = harness.cores[owner].state.own.shard.lentBytes
             #expect(lentBytes > 0)
             for command in commands { #expect(!harness.ask(writer, command).hasPrefix("-"), "\(command[0])") }
             // It would take the block if that were free.
             #expect(
                 harness.ask(writer, ["SET", key + "other", Self.new], ["DEL", key + "other"])
                     == "+OK\r\n:1\r\n")
-            let faults = harness.cores[owner].state.shard.checkInvariants()
+            let faults = harness.cores[owner].state.own.shard.checkInvariants()
             #expect(faults == [])
             reader.window = .max
             harness.settle()

@@ -63,8 +63,8 @@ final class NodeHarness {
     /// A simulated power cut may end a node in the middle of a transaction, which refers to its step as that does to it.
     deinit {
         for core in 0..<cores.count {
-            for index in cores[core].state.connections.indices {
-                cores[core].state.connections[index].hold?.step = nil
+            for index in cores[core].state.clients.connections.indices {
+                cores[core].state.clients.connections[index].hold?.step = nil
             }
         }
     }
@@ -137,7 +137,7 @@ final class NodeHarness {
             if let tag = tags[core] { return tag }
             let tag = "{\(tagsTried)}"
             let bytes = Array(tag.utf8)
-            let owner = cores[0].state.owner(of: bytes.span.raw).index
+            let owner = cores[0].state.base.owner(of: bytes.span.raw).index
             tags[owner] = tags[owner] ?? tag
             tagsTried += 1
         }
@@ -219,8 +219,8 @@ final class NodeHarness {
     /// From now on a core's clock differs from the world's by so much.
     func setClock(of core: Int, aheadByMillis millis: Int64) {
         let wall = (world.wallClockMillis + millis) * 1_000_000
-        cores[core].state.background.clock.offset = wall - Int64(world.now.nanoseconds)
-        cores[core].state.background.clock.nextLook = Instant(nanoseconds: .max)
+        cores[core].state.base.background.clock.offset = wall - Int64(world.now.nanoseconds)
+        cores[core].state.base.background.clock.nextLook = Instant(nanoseconds: .max)
         (deadlines[core], candidates) = (.past, nil)
     }
 
@@ -235,7 +235,7 @@ final class NodeHarness {
         _ body: @escaping @Sendable (inout CoreState) -> Void,
         whileHeld: @escaping @Sendable (inout CoreState) -> Void = { _ in }
     ) {
-        cores[0].state.tell(CoreID(0)) {
+        cores[0].state.base.tell(CoreID(0)) {
             $0.beginStepOnAllShards(body, whileHeld: whileHeld, finish: { _ in })
         }
         (deadlines[0], candidates) = (.past, nil)
@@ -253,12 +253,12 @@ final class NodeHarness {
         var sentences: [String] = []
         for index in 0..<cores.count {
             if cores[index].ring.buffersOnLoan > 0 { sentences.append("core \(index) holds receive buffers") }
-            if !cores[index].state.locks.isIdle { sentences.append("core \(index) holds locks") }
-            if !cores[index].state.expiryPins.isEmpty {
+            if !cores[index].state.own.locks.isIdle { sentences.append("core \(index) holds locks") }
+            if !cores[index].state.base.expiryPins.isEmpty {
                 sentences.append("core \(index) stops expiry")
             }
-            if cores[index].state.shard.lentBytes > 0 { sentences.append("core \(index) has lent values") }
-            if !cores[index].state.dependencies.isEmpty {
+            if cores[index].state.own.shard.lentBytes > 0 { sentences.append("core \(index) has lent values") }
+            if !cores[index].state.clients.dependencies.isEmpty {
                 sentences.append("core \(index) has dependencies")
             }
             if !cores[index].state.ordering.waves.isEmpty { sentences.append("core \(index) has a wave") }
@@ -270,7 +270,7 @@ final class NodeHarness {
     }
 
     /// Writes that a core's shard has seen.
-    func changes(core: Int) -> UInt64 { cores[core].state.shard.changes }
+    func changes(core: Int) -> UInt64 { cores[core].state.own.shard.changes }
 
     /// The sum of a figure over all cores.
     func sum(_ figure: (borrowing CoreState) -> UInt64) -> UInt64 {

@@ -282,7 +282,7 @@ import Testing
         disk.faults.syncMillis = 2000
         for key in ["a", "b", "c", "d"] { #expect(harness.ask(peer, ["SET", key, "1"]) == "+OK\r\n") }
         harness.wait(millis: 1100)
-        var tuning = harness.cores[0].state.tuning
+        var tuning = harness.cores[0].state.base.tuning
         tuning.log.isOn = false
         // The other core has not heard of it yet.
         harness.retune(0, tuning)
@@ -349,7 +349,7 @@ import Testing
         harness.wait(millis: 100)
         #expect(peer.read().isEmpty)
         #expect(harness.ask(other, ["SET", "e", "3"]).hasPrefix("-MISCONF"))
-        var tuning = harness.cores[0].state.tuning
+        var tuning = harness.cores[0].state.base.tuning
         tuning.log.isOn = false
         for core in 0..<2 { harness.retune(core, tuning) }
         harness.wait(millis: 300)

@@ -76,7 +76,7 @@ struct CopyJudge {
         var all: [Place: KeyState] = [:]
         for place in reference.places {
             let key = reference.space.keys[place.key]
-            all[place] = machine.cpus[machine.owner(of: key.name)].core.state.shard.state(
+            all[place] = machine.cpus[machine.owner(of: key.name)].core.state.own.shard.state(
                 of: key, in: place.database)
         }
         try take(all)

@@ -9,29 +9,29 @@ extension CoreState {
     var leftOvers: [String] {
         var found: [String] = []
         func check(_ isFine: Bool, _ name: String) {
-            if !isFine { found.append("core \(id.index) has \(name)") }
+            if !isFine { found.append("core \(base.id.index) has \(name)") }
         }
-        check(locks.isIdle, "locks")
-        check(expiryPins.isEmpty, "a hold on its time")
-        check(node.mail.inboxes[id.index].fencedCount == 0, "a count of fenced work that is not 0")
-        check(dependencies.isEmpty, "dependencies")
+        check(own.locks.isIdle, "locks")
+        check(base.expiryPins.isEmpty, "a hold on its time")
+        check(base.node.mail.inboxes[base.id.index].fencedCount == 0, "a count of fenced work that is not 0")
+        check(clients.dependencies.isEmpty, "dependencies")
         check(ordering.waves.isEmpty, "a wave")
-        check(shard.lentBytes == 0, "lent values")
+        check(own.shard.lentBytes == 0, "lent values")
         check(lending.isHome && !lending.isHolding, "a shard on loan")
         check(exclusive.stage == .idle, "an exclusive step")
         check(scripting.suspended == nil, "a script")
-        check(blocking.waiters.isEmpty && waiterQueues.queued.isEmpty, "blocked clients")
+        check(blocking.waiters.isEmpty && own.waiterQueues.queued.isEmpty, "blocked clients")
         check(control.rounds.count + control.clients.count == 0, "control calls")
-        check(postponed.isEmpty && resumeWhenAnswered.isEmpty, "clients that wait")
-        check(node.multiWrites.areDone, "counted writes across cores")
-        check(node.waiterCount.value.load(ordering: .relaxed) == 0, "counted waiters")
+        check(clients.postponed.isEmpty && clients.resumeWhenAnswered.isEmpty, "clients that wait")
+        check(base.node.multiWrites.areDone, "counted writes across cores")
+        check(base.node.waiterCount.value.load(ordering: .relaxed) == 0, "counted waiters")
         return found
     }
 
     var memorySummary: String {
-        "core \(id.index) has \(shard.keyCount) keys, \(shard.evictableCount) of them evictable under \(tuning.eviction.policy), and counts "
-            + "\(pressure.used) bytes under a limit of \(tuning.maxMemory)"
-            + (memory.groups.isInUse ? "; its part of the group is \(shard.footprint(ofGroup: 1))" : "")
+        "core \(base.id.index) has \(own.shard.keyCount) keys, \(own.shard.evictableCount) of them evictable under \(base.tuning.eviction.policy), and counts "
+            + "\(own.pressure(base).used) bytes under a limit of \(base.tuning.maxMemory)"
+            + (own.memory.groups.isInUse ? "; its part of the group is \(own.shard.footprint(ofGroup: 1))" : "")
     }
 }
 
@@ -39,28 +39,28 @@ extension Machine {
     /// The counts of memory that differ from a recount, between two turns.
     var wrongCounts: [String] {
         guard cpus.allSatisfy({ $0.core.state.lending.isHome }) else { return ["a shard is on loan"] }
-        var found = cpus.flatMap { $0.core.state.shard.checkInvariants() }
+        var found = cpus.flatMap { $0.core.state.own.shard.checkInvariants() }
         func check(_ name: String, _ counted: Int, lagging slack: Int = 0, _ part: (SimulatedCPU) -> Int) {
             let sum = cpus.reduce(0) { $0 + part($1) }
             if !(sum - slack...sum).contains(counted) {
                 found.append("\(name) is \(counted) instead of \(sum)")
             }
         }
-        let memory = cpus[0].core.state.memory
+        let memory = cpus[0].core.state.own.memory
         check("used_memory", node.memory.usedBytes) {
-            $0.core.state.shard.usedBytes + $0.core.state.memory.clientBytes
+            $0.core.state.own.shard.usedBytes + $0.core.state.own.memory.clientBytes
         }
         for evictor in [memory.whole] + memory.groups.evictors.compactMap({ $0 }) {
             let (shared, scope) = (evictor.shared, evictor.scope)
             check("the bytes that move", shared.movingBytes.load(ordering: .relaxed)) { _ in 0 }
-            check("the debt of \(scope)", shared.owed) { shared.debt(of: $0.core.state.id) }
+            check("the debt of \(scope)", shared.owed) { shared.debt(of: $0.core.state.base.id) }
             guard cpus.count > 1, evictor.scale > 0 else { continue }
             check(
                 "the total of \(scope)", shared.totals(besides: MemoryUse()).used,
                 lagging: evictor.scale / NodeMemory.precision
             ) {
-                $0.core.state.shard.usedBytes(of: scope)
-                    + (scope == .all ? $0.core.state.memory.clientBytes : 0)
+                $0.core.state.own.shard.usedBytes(of: scope)
+                    + (scope == .all ? $0.core.state.own.memory.clientBytes : 0)
             }
         }
         return found

@@ -97,10 +97,10 @@ final class Machine {
 
     var isServing: Bool {
         node.isServing.load(ordering: .relaxed)
-            && cpus.allSatisfy { !$0.core.state.conditions.contains(.loading) }
+            && cpus.allSatisfy { !$0.core.state.base.conditions.contains(.loading) }
     }
 
-    func owner(of key: [UInt8]) -> Int { cpus[0].core.state.owner(of: key.span.raw).index }
+    func owner(of key: [UInt8]) -> Int { cpus[0].core.state.base.owner(of: key.span.raw).index }
 
     func connect(core: Int, listener: ListenerIndex = .main) -> SimulatedPeer {
         world.connect(core: core, listener: listener.listener(address: 0))

@@ -17,8 +17,8 @@ extension NodeHandle {
         var core = Core(
             ring: ring, state: CoreState(id: id, node: context, shard: shard, tuning: CoreTuning(settings)))
         if let buffers = core.ring.zeroCopy {
-            core.state.zeroCopy = ZeroCopyReplies(buffers)
-            core.state.zeroCopyBytesMin = max(settings.io.zeroCopyBytesMin, ByteBuffer.markableMin)
+            core.state.clients.zeroCopy = ZeroCopyReplies(buffers)
+            core.state.clients.zeroCopyBytesMin = max(settings.io.zeroCopyBytesMin, ByteBuffer.markableMin)
         }
         core.state.snapshots.warmUp()
         core.state.openScriptClient(on: core.ring.reserveSocket())
@@ -31,6 +31,6 @@ extension NodeHandle {
         core.state.awaitsStart = true
         core.state.beginStartIfPrepared()
         core.loop()
-        core.state.abandonZeroCopyBuffers()
+        core.state.clients.abandonZeroCopyBuffers()
     }
 }

@@ -72,24 +72,24 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
     package func sleep(core: Int) -> Instant { members[core].core.state.deadlineOfSleep() }
 
     /// The core that owns a key.
-    package func owner(of key: RawSpan) -> Int { members[0].core.state.owner(of: key).index }
+    package func owner(of key: RawSpan) -> Int { members[0].core.state.base.owner(of: key).index }
 
     /// Sets `maxmemory` on all cores.
     package func limitMemory(to bytes: Int) {
         for member in members {
-            var tuning = member.core.state.tuning
+            var tuning = member.core.state.base.tuning
             tuning.maxMemory = bytes
             member.core.state.take(tuning)
         }
     }
 
     /// Bytes that count toward `maxmemory`.
-    package var usedBytes: Int { members[0].core.state.node.usedBytes }
+    package var usedBytes: Int { members[0].core.state.base.node.usedBytes }
 
-    package var evictedKeys: Int { members.reduce(0) { $0 + Int($1.core.state.shard.evicted) } }
+    package var evictedKeys: Int { members.reduce(0) { $0 + Int($1.core.state.own.shard.evicted) } }
 
     /// A counter, summed over the cores.
     package func sum(_ counter: (CoreCounters) -> UInt64) -> Int {
-        members.reduce(0) { $0 + Int(counter($1.core.state.statistics.counters)) }
+        members.reduce(0) { $0 + Int(counter($1.core.state.base.statistics.counters)) }
     }
 }

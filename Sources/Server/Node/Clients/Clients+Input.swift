@@ -1,0 +1,61 @@
+import Hooks
+import Reactor
+import Wire
+
+// Query buffers, and the limits of parsing.
+extension Clients {
+    /// Bytes of a connection that cannot be executed now. Much at once is part of a large request or of a long pipeline, which
+    /// grows into a buffer that has been large before; little goes where it takes little.
+    mutating func carry(_ bytes: RawSpan, for index: ConnectionIndex) {
+        if bytes.byteCount >= CoreTuning.carryWorthPooling,
+            connections[index].carry.capacity < CoreTuning.carryWorthPooling, let buffer = bufferPool.lend()
+        {
+            connections[index].carry.move(into: buffer)
+        }
+        connections[index].carry.append(bytes)
+    }
+
+    /// Receives straight into a connection's query buffer.
+    mutating func receive(upTo count: Int, from socket: SocketID, _ ring: inout some RingDriver & ~Copyable)
+        -> Int
+    {
+        connections[socket.index].carry.receive(upTo: count, from: socket, &ring, pool: &bufferPool)
+    }
+
+    /// Gives up the beginning of a request if it still lies at the end of `bytes`, and may be parsed there. Returns its length.
+    mutating func dropCarry(ifEndOf bytes: RawSpan, for index: ConnectionIndex, _ base: borrowing CoreBase) -> Int? {
+        guard connections[index].flags.isDisjoint(with: .refusing), connections[index].carry.isEnd(of: bytes)
+        else { return nil }
+        let count = connections[index].carry.count
+        var buffer = ByteBuffer()
+        _ = connections[index].carry.moveOut(to: &buffer)
+        recycle(carried: buffer, base)
+        connections[index].parser.reset()
+        return count
+    }
+
+    /// A small buffer has not come from the pool, which would fill up with its like.
+    mutating func recycle(carried buffer: consuming ByteBuffer, _ base: borrowing CoreBase) {
+        guard buffer.capacity >= CoreTuning.carryWorthPooling else { return }
+        bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
+    }
+
+    /// Before a client has authenticated; and for what a primary has accepted, whatever the limits are here.
+    func specialLimits(_ index: ConnectionIndex) -> RequestParser.Limits {
+        connections[index].flags.contains(.primaryLink)
+            ? RequestParser.Limits(maxBulkLength: 512 << 20) : .unauthenticated
+    }
+
+    /// Before a client has authenticated, the next request is parsed when this one has been executed: it may lift
+    /// the limits that the next one would break. And where this one is likely to block the connection.
+    @inline(__always)
+    func mustParseSingly(_ index: ConnectionIndex) -> Bool {
+        connections[index].flags.intersection([.authenticated, .stepping]) != .authenticated
+    }
+
+    mutating func beginMemcachedSession(_ index: ConnectionIndex) {
+        connections[index].flags.insert(.memcached)
+        connections[index].memcached = MemcachedClient(
+            needsLogin: !connections[index].flags.contains(.authenticated))
+    }
+}

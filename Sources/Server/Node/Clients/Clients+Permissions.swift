@@ -1,0 +1,86 @@
+import Access
+import Caching
+import Commands
+import Configuration
+import Hooks
+import Links
+import Wire
+
+// What a connection's user may do.
+extension Clients {
+    /// The user whose permissions hold for a connection.
+    func user(of index: ConnectionIndex, _ base: borrowing CoreBase) -> User {
+        isPrimaryLink(index) ? .unrestricted : connections[index].user ?? base.tuning.access.users.defaultUser
+    }
+
+    mutating func assign(_ user: User, to index: ConnectionIndex) {
+        // The default user is not retained, nor a restricted one: all cores would count references on one cache line.
+        connections[index].user = !user.isUnrestricted ? User(copying: user) : user.isDefault ? nil : user
+        connections[index].flags.subtract([.restricted, .staleUser])
+        if !user.isUnrestricted { connections[index].flags.insert(.restricted) }
+    }
+
+    /// Whether the connection's user may make a request. `refuseIfDenied` answers and logs one that it may not.
+    @inline(never)
+    func isPermitted(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase) -> Bool {
+        user(of: index, base).check(command, arguments, database: connections[index].database.number) == nil
+    }
+
+    /// Whether a queued command has been forbidden since, or may be by a SELECT. EXEC then takes the path that checks each command again.
+    func hasLostPermissions(_ index: ConnectionIndex, for transaction: Transaction, _ base: borrowing CoreBase) -> Bool {
+        connections[index].flags.contains(.restricted)
+            && (user(of: index, base).limitsDatabases || Self.denies(user(of: index, base), transaction.commands.body))
+    }
+
+    private static func denies(_ user: User, _ queued: borrowing HopBatch.Body) -> Bool {
+        queued.requests.contains { user.check($0.command, queued.arguments(of: $0)) != nil }
+    }
+
+    /// Adds to the ACL log.
+    func recordDenial(_ denial: Denial, user: String, context: AccessLog.Context, client: String, _ base: borrowing CoreBase) {
+        base.node.admin.record(
+            denial, user: user, context: context, client: client, entriesMax: base.tuning.access.logEntriesMax)
+    }
+
+    /// Whether `enable-debug-command` or `enable-protected-configs` admits this client.
+    func isAdmitted(_ index: ConnectionIndex, by admission: Settings.Admission) -> Bool {
+        switch admission {
+        case .no: false
+        case .yes: true
+        case .local:
+            connections[index].flags.contains(.unixSocket)
+                || SocketAddress.isLoopback(peerOf: connections[index].descriptor)
+        }
+    }
+
+    func logContext(_ index: ConnectionIndex) -> AccessLog.Context {
+        connections[index].flags.contains(anyOf: [.inTransaction, .executing]) ? .multi : .toplevel
+    }
+
+    /// The error that ends a blocking command which its user may no longer run.
+    func revocation(of waiter: Waiter, _ base: borrowing CoreBase) -> String? {
+        let index = waiter.socket.index
+        guard connections[index].flags.contains(.restricted) else { return nil }
+        let request = waiter.request
+        return user(of: index, base).check(waiter.command, request.arguments, database: waiter.database.number)?
+            .error
+    }
+
+    /// What a client may not do because of who it is.
+    func refusalOfClient(_ index: ConnectionIndex, _ flags: CommandFlags) -> StaticString? {
+        let client = connections[index].flags
+        if client.intersection([.authenticated, .monitor]) == .authenticated || isPrimaryLink(index) {
+            return nil
+        }
+        if !client.contains(.authenticated) {
+            return flags.contains(.noAuth) ? nil : Refusal.mustAuthenticate
+        }
+        return flags.isDisjoint(with: [.readonly, .write]) ? nil : Refusal.monitorsOnly
+    }
+
+    func visibility(to client: ClientID, _ base: borrowing CoreBase) -> KeyVisibility {
+        let index = client.index
+        guard isCurrent(client), connections[index].flags.contains(.authenticated) else { return .noKeys }
+        return connections[index].flags.contains(.restricted) ? .readable(by: user(of: index, base)) : .allKeys
+    }
+}

@@ -1,0 +1,42 @@
+import Buffers
+import Hooks
+import Service
+
+// A connection's open transaction.
+extension Clients {
+    /// What the client queues and watches; new if there is nothing yet.
+    mutating func transaction(of index: ConnectionIndex, _ base: inout CoreBase) -> Transaction {
+        if let transaction = connections[index].transaction { return transaction }
+        let transaction = Transaction(commands: base.outbox.emptyBatch())
+        connections[index].transaction = transaction
+        return transaction
+    }
+
+    /// It goes on without the connection, or is over.
+    mutating func detachTransaction(_ index: ConnectionIndex) {
+        connections[index].flags.subtract([.inTransaction, .awaitsWatch])
+        (connections[index].transaction, connections[index].hold) = (nil, nil)
+    }
+
+    /// ASKING holds for one request, whatever becomes of it.
+    @inline(__always)
+    mutating func endAsking(after request: PendingRequest) {
+        let index = request.connection
+        guard connections[index].flags.contains(.asking) else { return }
+        // A renamed command is known only once it has run.
+        let command = request.command.map { StatIndex($0) } ?? connections[index].lastCommand
+        if command != StatIndex(.asking) { connections[index].flags.remove(.asking) }
+    }
+
+    /// Who has had itself closed by a command of its transaction hears nothing of those behind it.
+    mutating func silenceIfLeaving(_ index: ConnectionIndex) {
+        if connections[index].afterExec != .stays {
+            connections[index].flags.insert(.replyOff)
+        }
+    }
+
+    /// What a client watches: nothing once it has said EXEC.
+    func watched(_ index: ConnectionIndex) -> WatchList {
+        (connections[index].hold == nil ? connections[index].transaction?.watched : nil) ?? WatchList()
+    }
+}

@@ -1,0 +1,43 @@
+import BasicContainers
+import Buffers
+import Hooks
+import MemoryBudget
+import Persistence
+import Reactor
+import Wire
+
+/// The connections of one core: their buffers, the order of their replies, their waits, permissions and accounts. It knows no shard.
+/// Lives on that core.
+struct Clients: ~Copyable {
+    var connections = ConnectionTable()
+    var connectionCount = 0
+    /// Connections with replies to send.
+    var flushList = UniqueArray<ConnectionIndex>()
+    /// Connections that the ring has to close.
+    var closeList: [SocketID] = []
+    /// Connections whose receiving the ring has to stop or start.
+    var receiveList: [ReceiveChange] = []
+    /// Connections whose carried requests may run again.
+    var resumeList: [SocketID] = []
+    /// Those whose next request may run in the next turn at the earliest.
+    var postponed: [SocketID] = []
+    /// Connections that are blocked until all they asked has been answered.
+    var resumeWhenAnswered: [SocketID] = []
+    /// By `Connection.dependencies`.
+    var dependencies = DependencyTable()
+    /// Empty reply buffers, warm ones last.
+    var bufferPool = BufferPool()
+    /// Replies of so many bytes are offered to `zeroCopy`, which is nil while that feature is off.
+    var zeroCopyBytesMin = Int.max
+    var zeroCopy: ZeroCopyReplies?
+    var clientBudget = ClientBudget()
+    var heldReplies = HeldReplies()
+    /// Ranges of the inline request that was parsed last, in its parser's canonical form.
+    var inlineRanges: [ArgumentRange] = []
+    /// Bytes that a reply of another core has taken lately.
+    var hopReplyBytes = 0
+    var pacing = TurnPacing()
+    private let inPlace = InPlace()
+
+init() { flushList.reserveCapacity(1024) }
+}

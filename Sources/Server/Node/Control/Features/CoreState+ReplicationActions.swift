@@ -1,0 +1,251 @@
+import Admin
+import Commands
+import Hooks
+import Links
+import Reactor
+import Replication
+import ReplicationProtocol
+import Wire
+
+extension CoreState {
+    mutating func runReplicationFeature() {
+        guard replication.isInUse else { return }
+        withReplication { replication, _ in replication.tick() }
+        advancePrimaryLink()
+        if base.id == .first { withReplication { $0.coordinate(&$1) } }
+        if replication.hasWaits { settleReplicaWaits() }
+    }
+
+    mutating func replicationFeatureDeadline() -> Instant? {
+        guard replication.isInUse else { return nil }
+        return replication.deadline(
+            at: base.instant, isLoading: snapshots.isLoading, canSendFrames: canSendFrames)
+    }
+
+    private mutating func receive(forReplication message: ReplicationMessage) {
+        setReplicationInputs()
+        replication.receive(message, links: &links, shard: &own.shard)
+        performReplicationActions()
+    }
+
+    /// An action may call the feature again, as a step on one core does. That call's actions come before the rest of these.
+    mutating func performReplicationActions() {
+        if replication.isInUse { base.active.insert(.replication) }
+        guard !replication.actions.isEmpty else { return }
+        var actions = Actions<ReplicationMessage, ReplicationRequest>()
+        swap(&actions, &replication.actions)
+        while let action = actions.next() {
+            if let request = perform(action, deliver: { $0.receive(forReplication: $1) }) { serve(request) }
+        }
+        swap(&actions, &replication.actions)
+    }
+
+    private mutating func serve(_ request: ReplicationRequest) {
+        switch request {
+        case .runAgain: base.slice.hasLeftWork = true
+        case .refreshConditions: updateReplicationConditions()
+        case .reapplySettings:
+            var configured = base.tuning
+            configured.maxMemory = replication.configuredMaxMemory
+            take(configured)
+        case .setJournaling(let isOn): own.setJournalsForReplicas(isOn, &base)
+        case .repeatFieldTTLs: (own.effects.repeatsFieldTTLs, own.journaling.spare.repeatsFieldTTLs) = (true, true)
+        case .setFailoverPause(let isOn): setFailoverPause(isOn)
+        case .publishKeyCount: base.panel.keys.store(own.shard.keyCount, ordering: .relaxed)
+        case .recordPrimary(let value): base.node.configuration.withLock { $0.assume("replicaof", value) }
+        case .count(.promotion): admin.promotions += 1
+        case .count(.primaryCommandFailure): base.statistics.primaryCommandFailures += 1
+        case .count(.outputLimitDisconnection): base.statistics.counters.outputLimitDisconnections += 1
+
+        case .adoptReplica(let replica): adopt(replica)
+        case .closeAfterSending(let client): clients.closeAfterReply(client.index)
+        case .releaseReplies(let client, let unblocks):
+            clients.connections[client.index].flags.remove(.awaitsReplicas)
+            clients.addToFlushList(client.index)
+            if unblocks { clients.unblock(client) }
+
+        case .openApplier(let client, let descriptor, let database, let isFurther):
+            open(client, descriptor: descriptor, through: .main)
+            clients.connections[client.index].flags.formUnion([.authenticated, .primaryLink])
+            clients.connections[client.index].database = database
+            if isFurther { clients.uncount(client.index, base) }
+        case .closeApplier(let client): closed(client)
+        case .applyCommands(let ranges, let link, let client): apply(ranges, of: link.input, client.index)
+        case .applyRound(let round, let client): apply(round, client.index)
+        case .fence: base.requestFence()
+
+        case .saveSnapshot(let target): beginSyncSnapshot(target)
+        case .cancelSnapshot(let reason): snapshots.cancelSyncSnapshot(because: reason)
+        case .registerLoad(let snapshot):
+            base.node.persistence.registerLoad(of: snapshot, coreCount: base.coreCount, at: base.moment)
+        case .beginLoad:
+            stopAOFForFullSync()
+            own.shard.emptyForFullSync()
+            // Expired keys are loaded too: the stream may still prolong them.
+            own.shard.isReplaying = true
+            beginRegisteredLoad()
+        case .endLoad:
+            base.node.persistence.endLoad(nowSeconds: base.now.rawValue / 1000)
+            startWhatCameMeanwhile()
+            rewriteIfDue()
+        case .collectFunctions(let replica):
+            let libraries = base.node.scripting.libraries
+            withReplication { replication, _ in replication.sendFunctions(libraries, to: replica) }
+
+        case .confirmPrimary:
+            guard let nodeID = cluster.confirmedPrimaryID else { break }
+            withReplication { [own = cluster.routes.nodeID] in $0.connect(toNode: nodeID, as: own, &$1) }
+        case .handOver(let successor, let offset): tellBus(.handOver(to: successor, offset: offset))
+        case .linkEstablished: cluster.noteSynced()
+        case .promoted(let change): tellBus(.promoted(roleChange: change))
+        case .writesPaused(let offset): tellBus(.writesPaused(offset: offset))
+        case .keysFound(let hasKeys):
+            tellBus(.copy(DataCopy(source: .memory, hasKeys: hasKeys, position: replication.currentPosition)))
+        }
+    }
+
+    mutating func performReplication(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        let flags = clients.connections[index].flags
+        var client = ReplicationClient(id: clients.connections[index].socket, number: clients.connections[index].id)
+        client.options = clients.connections[index].identity?.replicaOptions ?? ReplicaOptions()
+        client.isInTransaction = flags.contains(.executing)
+        client.awaitsReplies = !clients.connections[index].order.isEmpty
+        client.isReplica = flags.contains(.replicaLink)
+        client.isMonitorOrSubscriber = flags.contains(anyOf: [.monitor, .subscribed])
+        setReplicationInputs()
+        defer { performReplicationActions() }
+        do throws(ReplicationError) {
+            let outcome = try replication.perform(
+                call.command, call.arguments, for: client, reply: &clients.connections[index].reply)
+            return follow(outcome, of: client, index)
+        } catch {
+            clients.connections[index].reply.error(error.text)
+            return .goOn
+        }
+    }
+
+    private mutating func follow(
+        _ outcome: ReplicationCommandOutcome, of client: ReplicationClient, _ index: ConnectionIndex
+    )
+        -> Progress
+    {
+        switch outcome {
+        case .done: break
+        case .retryAfterReplies: return stopUntilAnswered(index)
+        case .configured(let options):
+            var identity = clients.connections[index].identity ?? ConnectionIdentity()
+            identity.replicaOptions = options
+            clients.connections[index].identity = identity
+        case .joinedReplica:
+            clients.connections[index].flags.formUnion([.replicaLink, .replyOff])
+            // The replica is one client: its first connection.
+            leaveReserve(index)
+            clients.uncount(index, base)
+        case .checkNodeID(let nodeID):
+            refreshRoutes()
+            let own = cluster.isOn ? cluster.routes.nodeID : nil
+            ReplicationState.confirm(nodeID: nodeID, own: own, reply: &clients.connections[index].reply)
+        case .submit(let command):
+            let reply = deferReply(index)
+            replication.submit(command, for: reply)
+            return .stopAfter
+        case .sync(let command):
+            let (host, reply) = (SocketAddress.host(of: clients.peerAddress(index)), deferReply(index))
+            replication.requestSync(command, for: client, peerHost: host, reply: reply)
+            return .stopAfter
+        case .wait(let command):
+            own.publishEffects(base)
+            let offset = base.node.journal.offset
+            guard let count = replication.answerAtOnce(command, offset: offset) else {
+                let reply = deferReply(index)
+                replication.beginWait(command, offset: offset, reply: reply)
+                block(index, for: .replicas)
+                return .stopAfter
+            }
+            clients.connections[index].reply.integer(count)
+        case .role:
+            if mayMissOwnWrites(index) { return stopUntilAnswered(index) }
+            return report(for: index, from: [.first]) {
+                $0.replicationReport()
+            } finish: { state, reports, reply in
+                state.withOwnWrites(reports[0]).writeRole(to: &reply)
+            }
+        }
+        return .goOn
+    }
+
+    private mutating func adopt(_ replica: SyncRequest) {
+        let (client, index) = (replica.reply.client, replica.reply.client.index)
+        fulfil(client, ticket: replica.reply.ticket, with: ByteBuffer().bytes)
+        clients.unblock(client)
+        guard clients.isCurrent(client), !clients.connections[index].isLeaving else { return }
+        clients.connections[index].flags.formUnion([.replicaLink, .replyOff])
+        admin.reserve.keep(replica: client)
+        withReplication { replication, _ in replication.openFeed(replica) }
+    }
+
+    private mutating func settleReplicaWaits() {
+        let offsets = replication.offsetsAwaitingAck()
+        withReplication { replication, _ in replication.settleWaits(by: offsets) }
+        own.publishEffects(base)
+        for client in replication.clientsWithHeldWrites {
+            let (index, flags) = (client.index, clients.connections[client.index].flags)
+            var held = HeldClient()
+            held.isExecuting = flags.contains(.executing) || !clients.connections[index].order.isEmpty
+            held.isBlocked = flags.contains(.blocked) && !clients.connections[index].isPaused
+            (held.isParked, held.dropsOutput) = (
+                blocking.waiters[client] != nil, clients.connections[index].dropsOutput
+            )
+            replication.settleHeldWrites(of: client, held, by: offsets, replies: &clients.connections[index].reply)
+            performReplicationActions()
+        }
+    }
+
+    /// Whether a client's earlier writes may still be on their way to other cores, so that an offset would not count them.
+    func mayMissOwnWrites(_ index: ConnectionIndex) -> Bool {
+        !clients.connections[index].order.isEmpty && !clients.mayReportInPipeline(index, base)
+    }
+
+    /// Its offset counts all writes that this core has run. The other cores publish theirs before they answer.
+    mutating func replicationReport() -> ReplicationReport {
+        own.publishOutsideOfStep(base)
+        return replication.report(at: base.instant)
+    }
+
+    /// The first core's report, with the writes that this core had run but not published when it asked.
+    mutating func withOwnWrites(_ report: ReplicationReport) -> ReplicationReport {
+        own.publishOutsideOfStep(base)
+        return report.advanced(to: base.node.journal.offset)
+    }
+
+    mutating func setStream(_ isOn: Bool) {
+        withReplication { replication, _ in replication.setStream(isOn) }
+    }
+
+    mutating func startFeeds() -> [(name: String, value: String)] {
+        withReplication { replication, _ in replication.startFeeds() }
+    }
+
+    mutating func syncSnapshotEnded(_ outcome: SyncOutcome) {
+        withReplication { replication, _ in replication.snapshotEnded(outcome) }
+    }
+
+    mutating func fullSyncLoaded(_ snapshot: LoadedSnapshot) {
+        withReplication { replication, _ in replication.snapshotLoaded(snapshot) }
+    }
+
+    /// All data is loaded, and no client has been served yet.
+    mutating func restoreHistory(
+        _ found: SavedPosition?, then next: @escaping @Sendable (inout CoreState) -> Void
+    ) {
+        guard let step = withReplication({ replication, _ in replication.restoreHistory(found) }) else {
+            return next(&self)
+        }
+        beginStepOnAllShards {
+            $0.receive(forReplication: step.onEachCore)
+        } finish: { state in
+            if let message = step.finish { state.receive(forReplication: message) }
+            next(&state)
+        }
+    }
+}

@@ -1,0 +1,57 @@
+import Commands
+import Hooks
+import Wire
+
+// What follows from a core's place in the node and from its settings: who owns a key, and how steps are ordered.
+extension CoreBase {
+    @inline(__always) var isInCluster: Bool { stripeWidth != nil }
+
+    /// The core that owns `slot`.
+    @inline(__always)
+    func owner(of slot: Slot) -> CoreID {
+        CoreID(
+            rawValue: UInt16(
+                truncatingIfNeeded: slot.owner(amongCores: coreCount, stripeWidth: stripeWidth)))
+    }
+
+    /// The core that owns `key`. A node of one core does not compute the slot.
+    @inline(__always)
+    func owner(of key: RawSpan) -> CoreID {
+        coreCount == 1 ? id : owner(of: Slot.of(key: key))
+    }
+
+    /// Whether commands may wait for the end of the turn, to share a step. A region stamps each write in its own.
+    var sharesSteps: Bool {
+        coreCount > 1 && tuning.ordersMultiShardCalls && !isInCluster && !conditions.contains(.region)
+    }
+
+    /// Whether a step's parts take the time of the fence that brings them. FLUSHALL and SWAPDB look at no deadline.
+    func hasFenceTime(_ step: Step) -> Bool {
+        if step.isWrite, case .everyShard = step.work.command?.route { return false }
+        return step.parts.count > 1 && !step.isTimed && takesLocks(step)
+    }
+
+    /// Not a command of a transaction: that holds the keys already.
+    func takesLocks(_ step: Step) -> Bool {
+        tuning.ordersMultiShardCalls && !step.flags.contains(.holdsKeys)
+            || step.work.hold?.runsScripts == true
+    }
+
+    func division(of call: borrowing Call, _ profile: CommandProfile) -> Division {
+        Division(
+            call.command, call.arguments, profile, coreCount: coreCount, stripeWidth: stripeWidth,
+            firstSlot: call.knownSlot)
+    }
+
+    /// Whether a command may run on this shard without its owner's turn. Only the owner can stamp a region's writes.
+    var mayLendShard: Bool { !isStopping && conditions.isDisjoint(with: [.region, .loading]) }
+
+    @_lifetime(copy arguments)
+    func call(_ command: StepCommand, _ arguments: Arguments, of step: Step) -> Call {
+        Call(
+            command.id, arguments, hash: .none, database: command.database, now: step.now,
+            lateMillis: step.time.lateMillis, flags: step.flags,
+            stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
+            maxMemory: tuning.maxMemory)
+    }
+}

@@ -1,0 +1,68 @@
+import Admin
+import Commands
+import Configuration
+import Hooks
+import Reactor
+import Service
+import Logging
+
+/// What all parts of a core need: its place in the node, its settings, time, mail and counters. It knows neither a connection nor the shard.
+/// Lives on one core.
+struct CoreBase: ~Copyable {
+    let id: CoreID
+    /// How many cores the node has.
+    let coreCount: Int
+    /// What all cores share: read-only values, atomics, inboxes.
+    let node: NodeContext
+    /// What this core shows the others.
+    let panel: CorePanel
+    let commands: CommandIndex
+    /// So many neighbouring slots have the same core; nil outside cluster mode.
+    let stripeWidth: Int?
+    /// The core's copy of the settings that the loop reads; replaced by CONFIG SET.
+    var tuning: CoreTuning
+    var statistics: CoreStatistics
+    var latency = LatencyMonitor()
+    /// Read right after each turn's wait, and again whenever a millisecond has passed (`followTime`).
+    var clock = CoreClock()
+    var instant = Instant(nanoseconds: 0)
+    var expiryPins: TimeHolds
+    var background = BackgroundState()
+    var slice: TurnSlice
+    var outbox: Outbox
+    var office: PostOffice
+    /// What keeps ordinary commands from running.
+    var conditions: Conditions = []
+    /// The features that the loop runs and asks for deadlines.
+    var active = FeatureSet.all
+    /// The node is stopping: connections go as soon as they are answered.
+    var isStopping = false
+    private let inPlace = InPlace()
+
+init(id: CoreID, node: NodeContext, tuning: CoreTuning) {
+        self.id = id
+        self.node = node
+        panel = node.panel(of: id)
+        commands = CommandIndex(hiding: node.renames.hidden)
+        coreCount = node.coreCount
+        stripeWidth = node.cluster?.stripeWidth
+        self.tuning = tuning
+        slice = TurnSlice(length: tuning.sliceCycles)
+        statistics = CoreStatistics()
+        outbox = Outbox(id: id, coreCount: node.coreCount)
+        office = PostOffice(id: id, grid: node.mail)
+        expiryPins = TimeHolds(inbox: node.mail.inboxes[id.index])
+}
+
+    /// For lines that the operator reads.
+    var logger: Logger { node.sink.logger(core: id.index) }
+
+    mutating func setCondition(_ condition: Conditions, isOn: Bool) {
+        if isOn { conditions.formUnion(condition) } else { conditions.subtract(condition) }
+    }
+
+    /// Nil where nobody reads such lines: they are not even made then.
+    func logger(at level: Settings.LogLevel) -> Logger? {
+        node.sink.level == .debug || node.sink.level == level ? logger : nil
+    }
+}

@@ -1,0 +1,102 @@
+import Commands
+import Hooks
+import Keyspace
+import MemoryBudget
+import Persistence
+import Reactor
+import Service
+import Wire
+
+extension CoreState {
+    /// The one place that decides whether work may run. Its callers differ only in what they demand and how they report the answer.
+    mutating func admit(_ demand: Demand) -> Admission {
+        if let obstacle = base.conditions.obstacle(to: demand.flags) {
+            return error(for: obstacle).map { .refused($0) } ?? .later()
+        }
+        if let refusal = demand.refusal { return .refused(refusal) }
+        if snapshots.isWalking, demand.flags.union(demand.pausesAs ?? []).contains(.write) { weighHeld() }
+        if let flags = demand.pausesAs, pause.holds(flags) { return .paused }
+        // During CLIENT PAUSE, keys are evicted only for the writes that were under way when it began.
+        guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
+        var marks = WaitingWrites.Marks()
+        guard let sender = demand.sender else { return makeRoom(for: bytes, demand, marks: &marks) }
+        let earlier = own.memory.takeMarks(of: sender.offset, on: own.shard)
+        marks = earlier ?? marks
+        let admission = makeRoom(for: bytes, demand, marks: &marks)
+        guard case .later = admission else { return admission }
+        return .later(place: own.memory.waiting.keep(marks, of: sender.offset, hasWaited: earlier != nil))
+    }
+
+    private mutating func makeRoom(for bytes: Int, _ demand: Demand, marks: inout WaitingWrites.Marks)
+        -> Admission
+    {
+        // Such a script is refused only when it writes to a group that is full.
+        for group in demand.mayWriteAnyGroup ? own.memory.overfullGroups(on: &own.shard) : []
+        where makeRoom(for: 0, in: .group(group), marks: &marks) == .later {
+            return .later()
+        }
+        for group in demand.groups {
+            let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy, marks: &marks)
+            if room == .none, demand.isImport, own.memory.groups.isNearItsMax(group, on: own.shard) { continue }
+            guard room == .made else { return room == .later ? .later() : .groupIsFull(group) }
+        }
+        var room = makeRoom(for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, marks: &marks)
+        if room == .none, demand.bytesToFit == 0, let group = demand.soleGroup {
+            room = own.memory.evictOwnKeys(of: group, for: bytes, on: &own.shard, at: base.moment)
+        }
+        return room == .made ? .admitted : room == .later ? .later() : .lacksMemory
+    }
+
+
+    /// The demand of work with these flags, which a passive region refuses if it writes.
+    func demand(_ flags: CommandFlags, pausesAs: CommandFlags? = nil) -> Demand {
+        Demand(flags: flags, refusal: flags.contains(.write) ? regions.writeRefusal : nil, pausesAs: pausesAs)
+    }
+
+    /// Makes a client wait, or tells it why its request does not run. Nil if it was admitted.
+    mutating func report(
+        _ admission: Admission, to index: ConnectionIndex, _ command: CommandID, as name: StatIndex? = nil
+    )
+        -> Progress?
+    {
+        switch admission {
+        case .admitted: return nil
+        case .refused(let error): return refuse(index, name ?? StatIndex(command), with: error)
+        case .paused: return waitForEndOfPause(index, command)
+        case .later(let place): return clients.postpone(index, at: place)
+        case .lacksMemory: return refuse(index, StatIndex(command), with: "\(Refusal.outOfMemory)")
+        case .groupIsFull(let group):
+            return refuse(index, name ?? StatIndex(command), with: own.memory.groups.refusalOfFull(group))
+        }
+    }
+
+    /// The error reply for an obstacle. Nil while a script is not overdue yet.
+    private func error(for obstacle: Obstacle) -> String? {
+        switch obstacle {
+        case .busyScript: base.node.scripting.running.busyError
+        case .loading: "\(Refusal.loading)"
+        case .cannotLog: "MISCONF Errors writing to the AOF file: \(errorName(aof.refusal))"
+        case .readOnlyReplica: "READONLY You can't write against a read only replica."
+        case .lacksReplicas: "NOREPLICAS Not enough good replicas to write."
+        case .staleReplica: "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'."
+        case .cannotPersist: "\(Refusal.cannotPersist)"
+        }
+    }
+}
+
+extension Connection.Flags {
+    /// It has used RESTORE.PIECE in a cluster, as `coronet cluster restore` does first: all that it writes has fitted on a node before.
+    static var sendsCopies: Self { Self(.sendsCopies) }
+}
+
+// Which memory limits are in a request's way. `makeRoom` deals with them.
+extension CoreState {
+    /// Whether a request brings data from another node or a backup.
+    @inline(__always)
+    func isCopy(_ index: ConnectionIndex, _ command: CommandID) -> Bool {
+        if command == .restore || command == .restoreAsking { return true }
+        guard cluster.isOn else { return false }
+        return clients.connections[index].id == cluster.routes.importClient
+            || clients.connections[index].flags.intersection([.sendsCopies, .regionLink]) == .sendsCopies
+    }
+}

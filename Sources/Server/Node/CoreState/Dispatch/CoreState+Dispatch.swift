@@ -1,0 +1,300 @@
+import Buffers
+import Commands
+import Hooks
+import Service
+import Wire
+
+extension CoreState {
+    /// Whether nothing on this core refuses, delays, limits or watches requests. It is derived, so that no feature has to keep it
+    /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
+    @inline(__always)
+    var isPlain: Bool {
+        base.conditions.isEmpty && !base.tuning.hasStrictOrder && !pause.isActive && !snapshots.isWalking
+            && monitors.isEmpty && !pause.isForTransaction && !base.tuning.limitsClients
+    }
+
+    /// The short form of `execute` for a command with one key on a core that `isPlain`. Nil for any other request.
+    @inline(__always)
+    mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
+        let index = request.connection
+        let flags = clients.connections[index].flags.intersection(.diverting)
+        guard flags.subtracting(.restricted) == .authenticated, let command = request.command,
+            case let profile = base.commands.profile(of: command), case .firstKey = profile.route,
+            profile.accepts(argumentCount: arguments.count), command != .leaseGet, command != .restore,
+            !caching.stampedePrefixes.isOn || !caching.protects(command, arguments),
+            !profile.flags.contains(.denyOOM) || !own.isOverMemory(with: command, arguments, base)
+        else { return nil }
+        if flags.contains(.restricted), !clients.isPermitted(index, command, arguments, base) { return nil }
+        var servingCore: CoreID?
+        if cluster.isOn {
+            servingCore = plainOwner(index, command, profile, arguments, known: request.place.slot)
+            if servingCore == nil { return nil }
+        } else if let slot = request.place.slot {
+            servingCore = base.owner(of: slot)
+        }
+        if profile.flags.contains(.write), !clients.connections[index].order.isEmpty { base.requestFence() }
+        let call = Call(
+            command, arguments, hash: request.hash, database: clients.connections[index].database, now: base.now,
+            lateMillis: base.clock.time.lateMillis,
+            flags: base.tuning.callFlags, stringLengthMax: base.tuning.parserLimits.maxBulkLength,
+            databaseCount: base.tuning.databases, random: base.statistics.chance, maxMemory: base.tuning.maxMemory)
+        return routeByKey(index, call, profile, knownOwner: servingCore)
+    }
+
+    /// Executes one request of a connection, or sends it where it belongs.
+    mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
+        let index = request.connection
+        if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
+        if pause.isForTransaction, let progress = waitForNodeChange(index, request.command) {
+            return progress
+        }
+        if request.command == .command, clients.isPrimaryLink(index), TagRequest.isRecord(arguments) {
+            var record = request
+            record.command = .tagApply
+            return execute(record, arguments)
+        }
+        if base.tuning.hasStrictOrder || !clients.connections[index].order.isEmpty, !clients.keepsOrder(index, request, arguments, &base)
+        {
+            return stopUntilAnswered(index)
+        }
+        if clients.connections[index].flags.contains(anyOf: .hindering),
+            let progress = checkBeforeDispatch(index, request, arguments)
+        {
+            return progress
+        }
+        guard let command = request.command else {
+            return arguments.count > 0 ? rejectUnknown(index, arguments) : passEmpty(index)
+        }
+        let profile = base.commands.profile(of: command)
+        guard profile.accepts(argumentCount: arguments.count) else {
+            return rejectCount(index, command)
+        }
+        if cluster.isOn,
+            let progress = checkSlot(index, command, profile, arguments, known: request.place.slot)
+        {
+            return progress
+        }
+        if let progress = admit(index, command, profile, arguments) { return progress }
+        if base.conditions.contains(.synchronous), profile.flags.contains(.write),
+            let progress = holdReplyForReplicas(index, for: command)
+        {
+            return progress
+        }
+        let call = Call(
+            command, arguments, hash: request.hash, database: clients.connections[index].database, now: base.now,
+            lateMillis: base.clock.time.lateMillis,
+            flags: clients.connections[index].flags.isDisjoint(with: [
+                .noTouch, .executing, .primaryLink, .importSource,
+            ])
+                ? base.tuning.callFlags : callFlags(index),
+            stringLengthMax: base.tuning.parserLimits.maxBulkLength, databaseCount: base.tuning.databases,
+            random: base.statistics.chance, maxMemory: base.tuning.maxMemory, slot: request.place.slot)
+        let progress =
+            if command == .leaseGet || clients.connections[index].flags.contains(.tracking)
+                || caching.stampedePrefixes.isOn && caching.protects(command, arguments)
+            {
+                routeCaching(index, call, profile)
+            } else if let account = clients.replyAccount(index, base) {
+                routeLimited(index, call, profile, account)
+            } else {
+                route(index, call, profile)
+            }
+        // Afterwards, as Redis: SELECT shows the database it has selected; and what has to wait is not shown twice.
+        if !monitors.isEmpty, progress != .stopBefore { showMonitors(index, command, arguments) }
+        return progress
+    }
+
+    /// Executes an admitted command, or sends it to the cores that own its keys.
+    @inline(__always)
+    mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
+        -> Progress
+    {
+        if clients.connections[index].flags.contains(anyOf: [.hasDependencies, .inWave]),
+            let routed = routeBehind(index, call, profile)
+        {
+            return routed
+        }
+        if cluster.isOn, let routed = routeInCluster(index, call, profile) { return routed }
+        return switch profile.route {
+        case .connection: performHere(index, call, profile)
+        case .firstKey: routeByKey(index, call, profile)
+        default: routeSpread(index, call, profile)
+        }
+    }
+
+    @inline(__always)
+    private mutating func routeSpread(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    )
+        -> Progress
+    {
+        if !caching.copies.table.isEmpty { prepareCopies(index, forSpread: call) }
+        return routeMany(index, call, profile)
+    }
+
+    /// The common case: one key, one shard.
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    private mutating func routeByKey(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, knownOwner: CoreID? = nil
+    ) -> Progress {
+        // Behind a subcommand (OBJECT), whose number of arguments the profile does not know.
+        if profile.keys.first > 1, refusesSubcommand(index, call) { return .goOn }
+        if base.coreCount > 1, Int(profile.keys.first) < call.arguments.count {
+            let owner =
+                knownOwner
+                ?? base.owner(of: call.knownSlot ?? Slot.of(key: call.arguments[Int(profile.keys.first)]))
+            notePlace(index, owner, isWrite: profile.flags.contains(.write))
+            if owner != base.id || clients.connections[index].flags.contains(.inWave) {
+                return hop(index, call, to: owner)
+            }
+        }
+        return executeInTurn(index, call)
+    }
+
+    /// Runs a command that needs one shard: at once if that is this core's, and nothing of its connection is ahead of it in the wave.
+    mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
+        owner == base.id && !clients.connections[index].flags.contains(.inWave)
+            ? executeInTurn(index, call) : hop(index, call, to: owner)
+    }
+
+    /// Runs a data command on this core's shard, after the steps that hold its keys.
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    mutating func executeInTurn(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        if !own.locks.isIdle, let progress = waitForLock(index, call) { return progress }
+        executeHere(index, call)
+        return .goOn
+    }
+
+    /// Runs a data command on this core's shard and answers.
+    #if compiler(>=6.3)
+        // The optimizer passes over `__always` here and in its two callers above, which costs GET up to 70 instructions.
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    mutating func executeHere(_ connection: ConnectionIndex, _ call: borrowing Call) {
+        chooseExpiryView(for: call.flags)
+        let start = clients.beginReply(connection)
+        var lentBytes = 0
+        if call.isPlainGet {
+            let loan = Executor.get(call, on: &own.shard, reply: &clients.connections[connection].reply)
+            if let loan { lentBytes = attach(loan, to: connection, since: start) }
+        } else if call.lendsValues {
+            lentBytes = executeLending(connection, call, since: start)
+        } else if own.effects.isOn {
+            executeLogged(connection, call)
+        } else {
+            Executor.execute(call, on: &own.shard, reply: &clients.connections[connection].reply)
+        }
+        let index = StatIndex(call)
+        clients.connections[connection].lastCommand = index
+        noteExecution(connection, of: index, replySince: start, call, lentBytes: lentBytes)
+        endReply(connection, since: start)
+        if own.shard.awaited.hasWritten, !call.flags.contains(.holdsKeys) { serveWaiters() }
+    }
+
+    /// The same with a log: the connection's replies wait for what this one changes.
+    mutating func executeLogged(_ index: ConnectionIndex, _ call: borrowing Call) {
+        let holder = call.flags.contains(.holdsKeys) ? own.beginCollecting(forTransactionOf: call, base) : nil
+        let before = own.effects.count
+        Executor.execute(call, on: &own.shard, reply: &clients.connections[index].reply, effects: &own.effects)
+        if own.effects.count != before { noteWrite(index) }
+        if let holder { own.endCollecting(for: holder, base) }
+    }
+
+    /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.
+    mutating func hop(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
+        if lending.isHolding, executeOnLoan(index, call, of: owner) { return .goOn }
+        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
+        if !caching.copies.table.isEmpty, let done = consultCopies(index, call, owner: owner) {
+            notePlace(index, base.id, isWrite: false)
+            return done
+        }
+        forward(index, call, to: owner, in: lane(to: owner, of: index))
+        return .goOn
+    }
+
+    /// Adds a command with one owner to the batch of a lane.
+    @inline(__always)
+    mutating func forward(
+        _ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID, in lane: Outbox.Lane
+    ) {
+        if owner != base.id { base.statistics.counters.hops &+= 1 }
+        let account = clients.replyAccount(index, base)
+        let asker = Asker.connection(clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
+        var request = HopRequest(call, of: asker, version: clients.connections[index].reply.version)
+        (request.isTracked, request.needsMemory) = (caching.tracksHop, needsMemory(index, call))
+        base.outbox.append(request, call, in: lane)
+        base.outbox.chargeLast(in: lane, to: account)
+    }
+
+    /// Sets a request aside if a step holds a key of it at the moment; nil if none does.
+    private mutating func waitForLock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
+        guard !call.flags.contains(.holdsKeys) else { return nil }
+        var list = own.borrowKeys()
+        defer { own.giveBack(&list) }
+        let hasKeys = own.listLockKeys(of: call, to: &list, base)
+        guard own.locks.areLocked(hasKeys ? list : nil) else { return nil }
+        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
+        // Its client's later writes go on, and whoever sees those must not find the old value in a copy.
+        if !caching.copies.table.isEmpty { revokeCopies(writtenBy: call.command, call.arguments) }
+        let account = clients.replyAccount(index, base)
+        let asker = Asker.connection(clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
+        let single = base.outbox.smallBatch(for: base.id)
+        single.body.append(call, from: asker, version: clients.connections[index].reply.version)
+        single.body.requests[0].needsMemory = needsMemory(index, call)
+        single.body.charge(to: account)
+        own.setAside(single, hasKeys ? list : nil, &base)
+        return .goOn
+    }
+
+
+    /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
+    @inline(never)
+    private mutating func checkBeforeDispatch(
+        _ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments
+    ) -> Progress? {
+        let flags = clients.connections[index].flags
+        guard flags.isDisjoint(with: .refusing) else { return .stopBefore }
+        if flags.contains(.inReserve), !passesReserve(index, request.command, arguments) { return .stopAfter }
+        if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(index, request.command) {
+            return .stopBefore
+        }
+        if flags.contains(.restricted), let progress = refuseIfDenied(index, request.command, arguments) {
+            return progress
+        }
+        if flags.contains(.subscribed),
+            let progress = refuseWhileSubscribed(index, request.command, arguments)
+        {
+            return progress
+        }
+        if flags.contains(.inTransaction) {
+            if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(index) }
+            return queue(index, request, arguments)
+        }
+        if flags.contains(.awaitsWatch), !staysBehindWatches(index, request.command, arguments) {
+            return stopUntilAnswered(index)
+        }
+        return nil
+    }
+
+    func callFlags(_ index: ConnectionIndex) -> CallFlags {
+        var flags = base.tuning.callFlags
+        if clients.connections[index].flags.contains(.noTouch) { flags.insert(.noTouch) }
+        if clients.connections[index].flags.contains(.executing) { flags.insert(.holdsKeys) }
+        if clients.isPrimaryLink(index)
+            || clients.connections[index].flags.contains(.importSource) && replication.importMode.isOn
+        {
+            flags.insert(.replays)
+        }
+        return flags
+    }
+}

@@ -1,0 +1,146 @@
+import Access
+import Commands
+import Hooks
+import PubSub
+import Reactor
+import Service
+import Wire
+
+extension Connection.Flags {
+    /// Its user may not do everything, so each request is checked.
+    static var restricted: Self { Self(.restricted) }
+    /// The users changed while its transaction was executing; it takes the change at the end.
+    static var staleUser: Self { Self(.staleUser) }
+}
+
+// Which user a connection has, and the check of its requests. On the connection's core.
+//
+// `restricted` is one of the flags that the dispatcher tests anyway, so an unrestricted user pays nothing.
+extension CoreState {
+    /// Protected mode is on, and the default user has no password.
+    var admitsLoopbackOnly: Bool { entryRules.isProtected && entryRules.users.defaultUser.needsNoPassword }
+
+    /// A transaction's changes to these count only once it has ended.
+    var entryRules: NodeChange.EntryRules { control.change.rulesBefore ?? NodeChange.EntryRules(base.tuning) }
+
+    func users(for index: ConnectionIndex) -> UserTable {
+        isChangingNode(index) ? base.tuning.access.users : entryRules.users
+    }
+
+    // MARK: Logging in
+
+    /// For a new or reset connection: the default user, logged in if that needs no password.
+    mutating func logOut(_ index: ConnectionIndex) {
+        let users = users(for: index)
+        clients.assign(users.defaultUser, to: index)
+        clients.connections[index].flags.remove(.authenticated)
+        if users.anonymousUser != nil { clients.connections[index].flags.insert(.authenticated) }
+    }
+
+
+
+    // MARK: Checking
+
+
+    /// Answers a request that the connection's user may not make; nil if it may.
+    mutating func refuseIfDenied(_ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments)
+        -> Progress?
+    {
+        let flags = clients.connections[index].flags
+        // The Memcached port turns what it answers itself into PING, and ignores the reply.
+        guard flags.contains(.authenticated), let command, command != .ping || !flags.contains(.memcached)
+        else { return nil }
+        let user = clients.user(of: index, base)
+        guard let denial = user.check(command, arguments, database: clients.connections[index].database.number) else {
+            return nil
+        }
+        let subcommand = command.isContainer ? CommandTable.namedSubcommand(of: command, arguments) : nil
+        let statIndex = subcommand.map { StatIndex($0) } ?? StatIndex(command)
+        clients.connections[index].lastCommand = statIndex
+        clients.recordDenial(
+            denial, user: user.name, context: clients.logContext(index), client: clientDescription(index), base)
+        if flags.contains(.replicaLink) {
+            // A reply would land in the replication stream.
+            requestClose(clients.connections[index].socket)
+            return .stopAfter
+        }
+        var error = denial.error
+        if flags.contains(.executing) {
+            error = denial.transactionError
+        } else if command == .exec {
+            forgetTransaction(index)
+            error = Refusal.discarded(error)
+        } else if flags.contains(.inTransaction) {
+            clients.connections[index].transaction?.hasErrors = true
+        }
+        return reject(index, statIndex) { $0.error(error) }
+    }
+
+
+
+
+
+
+    // MARK: Changes
+
+    /// Takes the node's current users, and applies them to this core's connections.
+    /// - Parameter asker: the connection that made the change, if it is one of this core's.
+    mutating func adoptUsers(asker: SocketID = .none) {
+        let old = base.tuning.access.users
+        base.tuning.access.users = base.node.configuration.withLock { $0.users }
+        applyUsers(after: old, asker: asker)
+    }
+
+    /// Applies the core's users to its connections, if they are newer than `old`.
+    mutating func applyUsers(after old: UserTable, asker: SocketID = .none) {
+        guard base.tuning.access.users.version != old.version else { return }
+        for index in clients.connections.indices
+        where clients.connections[index].flags.contains(.open) && !clients.isPrimaryLink(index) {
+            let isAsker = clients.connections[index].socket == asker
+            if clients.connections[index].flags.contains(.executing), !isAsker {
+                // A transaction runs as a whole, with the permissions that it began with.
+                clients.connections[index].user = clients.connections[index].user ?? old.defaultUser
+                clients.connections[index].flags.insert(.staleUser)
+            } else {
+                refreshUser(index, awaitsReply: isAsker)
+            }
+        }
+    }
+
+    /// Gives a connection its user's current permissions. Closes it if the user is gone or may not keep a subscription.
+    mutating func refreshUser(_ index: ConnectionIndex, awaitsReply: Bool) {
+        let users = users(for: index)
+        guard let user = users.current(clients.connections[index].user ?? users.defaultUser) else {
+            return closeForAccess(index, afterReply: awaitsReply)
+        }
+        clients.assign(user, to: index)
+        if users.anonymousUser != nil { clients.connections[index].flags.insert(.authenticated) }
+        let socket = clients.connections[index].socket
+        if let waiter = blocking.waiters[socket], let error = clients.revocation(of: waiter, base) {
+            endWait(of: socket, .error(error))
+        }
+        if clients.connections[index].flags.contains(.subscribed), !maySubscribe(user, index) {
+            endSubscriptions(of: index)
+            closeForAccess(index, afterReply: awaitsReply)
+        }
+    }
+
+
+    private mutating func closeForAccess(_ index: ConnectionIndex, afterReply: Bool) {
+        if afterReply {
+            clients.closeAfterReply(index)
+        } else {
+            requestClose(clients.connections[index].socket)
+        }
+    }
+
+    private func maySubscribe(_ user: User, _ index: ConnectionIndex) -> Bool {
+        for kind in SubscriptionKind.allCases {
+            for name in pubsub.subscriptions.names(kind, of: index)
+            where !user.mayAccess(channel: name.span.raw, isPattern: kind == .pattern) {
+                return false
+            }
+        }
+        return true
+    }
+}

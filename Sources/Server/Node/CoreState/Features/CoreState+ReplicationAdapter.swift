@@ -1,0 +1,147 @@
+import Commands
+import Hooks
+import Keyspace
+import Links
+import Replication
+import Wire
+
+extension CoreState {
+    // MARK: The loop
+
+    var isReplicationInUse: Bool { replication.isInUse }
+
+
+
+    // MARK: Calling the feature
+
+    @discardableResult
+    mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result) -> Result {
+        setReplicationInputs()
+        let result = body(&replication, &links)
+        performReplicationActions()
+        return result
+    }
+
+
+    mutating func setReplicationInputs() {
+        var inputs = ReplicationInputs(
+            moment: base.moment, conditions: base.conditions,
+            pause: pause.isForGood ? .final : pause.isActive ? .temporary : .none, isStopping: base.isStopping)
+        inputs.awaitsRoom = awaitsCompression
+        if replication.awaitsSnapshots {
+            inputs.isPersistenceIdle = !snapshots.isSaving && !base.node.persistence.isLoading
+            inputs.usedBytes = base.node.usedBytes
+        }
+        replication.inputs = inputs
+    }
+
+
+
+    // MARK: Settings and conditions
+
+    /// The settings as they apply in the present role.
+    mutating func tunedForRole(_ configured: CoreTuning) -> CoreTuning {
+        replication.apply(ReplicationTuning(configured))
+        var tuned = configured
+        tuned.maxMemory = replication.maxMemory
+        return tuned
+    }
+
+    mutating func updateReplicationConditions() {
+        base.conditions.subtract(ReplicationState.ownConditions)
+        base.conditions.formUnion(replication.conditions(at: base.instant))
+        if own.shard.isReplica != replication.isReplica { own.shard.observation.leases.voidAll { _, _ in true } }
+        // The limits begin to hold, and compression may not have got to the former primary's last writes.
+        if own.shard.isReplica, !replication.isReplica { own.memory.noteCopy(at: base.instant) }
+        own.shard.isReplica = replication.isReplica
+        own.shard.keepsExpired = pause.isTimed || replication.keepsExpiredKeys
+        // An import's last command has left the shard showing expired keys.
+        if own.shard.keepsPastDeadlines, !choosesExpiryView, !base.conditions.contains(.loading) {
+            own.shard.isReplaying = false
+        }
+        own.shard.keepsPastDeadlines = replication.importMode.isOn
+    }
+
+
+    /// Before a call touches the shard. The commands of a replica's primary or of an import see expired keys, which clients do not.
+    @inline(__always)
+    mutating func chooseExpiryView(for flags: CallFlags) {
+        if choosesExpiryView { own.shard.chooseExpiryView(for: flags) }
+    }
+
+    @inline(__always) var choosesExpiryView: Bool {
+        (replication.isReplica || replication.importMode.isOn) && !base.conditions.contains(.loading)
+    }
+
+    // MARK: Writes that need replicas
+
+    /// Whether a write is exempt from `min-replicas-to-write` and `sync-replicas`, because it sets up a new primary that
+    /// may have no replica yet. A slot migration waits for the target's replicas itself, before it commits.
+    private func needsNoReplicas(_ index: ConnectionIndex, _ command: CommandID?) -> Bool {
+        guard cluster.isOn, !replication.isReplica, !replication.isDemoting else { return false }
+        return clients.connections[index].id == cluster.routes.importClient
+            || command == .function && cluster.routes.table.owned.isEmpty
+    }
+
+    /// Whether such a write has nothing else against it.
+    func lacksOnlyNeedlessReplicas(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments)
+        -> Bool
+    {
+        base.conditions.contains(.lacksReplicas) && needsNoReplicas(index, command)
+            && base.conditions.isDisjoint(with: [.busyScript, .loading, .cannotLog, .cannotPersist])
+            && regionRefusal(index, command, .write, arguments) == nil
+    }
+
+    /// Before a write under `sync-replicas`: holds the connection's replies. Nil if the write may go on.
+    @inline(never)
+    mutating func holdReplyForReplicas(_ index: ConnectionIndex, for command: CommandID? = nil) -> Progress? {
+        if needsNoReplicas(index, command) { return nil }
+        guard clients.connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else { return nil }
+        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        clients.connections[index].flags.insert(.awaitsReplicas)
+        replication.holdWrites(
+            of: clients.connections[index].socket, replyStart: clients.connections[index].reply.buffer.count)
+        base.active.insert(.replication)
+        return nil
+    }
+
+    /// Whether a connection with held replies has to wait before this command; if so it is blocked.
+    mutating func waitsBehindHeldWrites(_ index: ConnectionIndex, _ command: CommandID?) -> Bool {
+        let flags = command.map { base.commands.profile(of: $0).flags } ?? []
+        guard !clients.connections[index].flags.contains(.executing),
+            replication.blocksBehindHeldWrites(clients.connections[index].socket, before: flags)
+        else { return false }
+        block(index, for: .heldWrites)
+        return true
+    }
+
+
+    // MARK: For other features
+
+
+
+
+
+    mutating func holdExpiry(_ holds: Bool) {
+        withReplication { replication, _ in replication.holdExpiry(holds) }
+    }
+
+    /// The sum of what the cores have last stored in their panels.
+    var publishedKeyCount: Int { base.node.cores.reduce(0) { $0 + $1.keys.load(ordering: .relaxed) } }
+}
+
+extension ReplicationTuning {
+    init(_ tuning: CoreTuning) {
+        self.init(
+            tuning.replication, databases: tuning.databases, usesTLS: tuning.tls.coversReplication,
+            hasStrictOrder: tuning.hasStrictOrder, outputLimit: tuning.outputLimits.replica,
+            maxMemory: tuning.maxMemory)
+    }
+}
+
+extension Shard {
+    @inline(__always)
+    mutating func chooseExpiryView(for flags: CallFlags) {
+        (isReplaying, servesLocalClient) = (flags.contains(.replays), isReplica && !flags.contains(.replays))
+    }
+}

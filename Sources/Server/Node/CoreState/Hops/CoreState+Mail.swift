@@ -1,0 +1,208 @@
+import Hooks
+import Keyspace
+import Reactor
+
+extension CoreState {
+    // MARK: Sending
+
+    /// Passes a turn's writes to the read copies, the journal and subscribers, before any other core or client can learn of them.
+    @inline(__always)
+    mutating func prepareMail() {
+        if !ordering.locking.isEmpty || !ordering.relay.isEmpty { launchOpenSteps() }
+        advanceCaching()
+        own.publishEffects(base)
+        if pubsub.hasWork || !own.shard.events.isEmpty { flushMessages() }
+    }
+
+    /// Puts the turn's messages into the inboxes; `outbox.posted` then lists their recipients.
+    mutating func publishMail() {
+        ordering.waves.close(isLocking: false)
+        own.noteGate(&base)
+        base.statistics.counters.messagesSent &+= UInt64(base.outbox.publish(through: &base.office))
+    }
+
+
+    // MARK: Receiving
+
+    /// Handles the mail that must come before the requests received so far (`PostOffice`, rule 4). It follows each read from sockets.
+    mutating func drainOlderMail() {
+        guard base.office.takeInMail() else { return }
+        base.office.orderMail()
+        while base.office.hasDue, let message = base.office.takeDue(&base.outbox.spare) {
+            open(message)
+            base.followTime(to: Cycles.now())
+        }
+    }
+
+    /// Handles the mail from other cores, and then that from this one. It stops with a sender when the replies reach `servedBytesMax`, and
+    /// with all senders when the time slice ends. The remaining mail waits for the next turn, in which the senders that were not served go
+    /// first.
+    mutating func drainMail() {
+        if base.coreCount > 1 {
+            let hasMail = base.office.takeInMail()
+            let cycles = base.slice.begin()
+            if hasMail {
+                base.followTime(to: cycles)
+                base.office.orderMail()
+                drainCollectedMail()
+            }
+            base.advanceTime()
+        }
+        deliverToSelf()
+    }
+
+    /// Serves the senders that `PostOffice.takeInMail` has found, within the current slice.
+    private mutating func drainCollectedMail() {
+        var served = 0
+        while served < base.office.senderCount {
+            served += 1
+            guard drainMail(of: base.office.sender(served - 1)) else { break }
+        }
+        base.office.rotateSenders(by: served)
+    }
+
+    /// Handles one sender's mail. Returns false if the time slice has ended.
+    private mutating func drainMail(of sender: CoreID) -> Bool {
+        servedBytes = 0
+        while servedBytes < Self.servedBytesMax, let message = base.office.take(from: sender, &base.outbox.spare) {
+            open(message)
+            let cycles = Cycles.now()
+            base.followTime(to: cycles)
+            if !base.slice.takeMore(at: cycles) { return false }
+        }
+        return true
+    }
+
+    /// After so many bytes of replies to one core, the other cores and this core's clients are served first.
+    private static var servedBytesMax: Int { 8 << 20 }
+
+    /// Handles the mail that this core has sent to itself, including any that this produces.
+    mutating func deliverToSelf() {
+        while base.outbox.hasMail(for: base.id) {
+            var mail = base.outbox.takeOwn()
+            while let message = mail.open(&base.outbox.spare) { receive(message) }
+        }
+    }
+
+    /// Handles a message from the inbox. A wave runs at its fence's time, and nothing ahead of it may expire a key that was alive then.
+    @inline(__always)
+    private mutating func open(_ message: consuming Message) {
+        // The sender may have seen the node become ready before this core has, and its message may be a write.
+        if awaitsStart { beginStartIfPrepared() }
+        let wave = base.office.dueWaveMillis
+        if let wave { base.clock.enterWave(at: UnixMillis(rawValue: wave)) } else { base.advanceTime() }
+        receive(message)
+        if wave != nil { base.clock.leaveWave() }
+        own.noteGate(&base)
+    }
+
+    private mutating func receive(_ message: consuming Message) {
+        #if DEBUG
+            base.office.witness?(copy message)
+        #endif
+        switch consume message {
+        case .requests(let batch): serve(batch)
+        case .replies(let batch): deliver(batch)
+        case .step(let message, let step): receive(message, of: step)
+        case .control(let call):
+            guard let call = call as? ControlCall else { preconditionFailure("a control call is Node's") }
+            if call.answer == nil { serve(call) } else { finish(call) }
+        }
+    }
+
+    // MARK: Replies
+
+    /// Hands each reply of a batch that has come back to whoever asked for it.
+    mutating func deliver(_ batch: HopBatch) {
+        precondition(batch.origin == base.id, "a batch comes home")
+        // A SCAN or RANDOMKEY in a transaction goes on to the next shard, and must do so at the time of that transaction.
+        let stopped = batch.timeOfHolders.map { base.clock.stop(at: $0) }
+        deliverAll(batch.body)
+        if let stopped { base.clock.resume(stopped) }
+        if batch.body.isAdopting { clients.recycle(carried: batch.body.requests.takeOutside(), base) }
+        base.outbox.recycle(batch)
+    }
+
+    private mutating func deliverAll(_ body: borrowing HopBatch.Body) {
+        let count = body.requests.count
+        precondition(body.answeredCount == count, "a batch has a reply to each request")
+        let bytes = body.replies.buffer.count &+ body.lentBytes
+        clients.hopReplyBytes &+= ((count > 1 ? bytes / count : bytes) &- clients.hopReplyBytes) / 4
+        body.releaseCharges()
+        // If all of its shares have been set aside, their wave may be over by now.
+        var (index, hasShares) = (0, false)
+        while index < count {
+            switch body.requests[index].asker {
+            case .nobody: break
+            case .share(_, let share, _, _):
+                if !hasShares, body.hasSlowCommands { ordering.waves[body.wave].noteSlowCommands(of: body) }
+                hasShares = true
+                if let request = ordering.waves[body.wave].take(Int(share), at: index, of: body) {
+                    answer(request: request, of: body.wave)
+                }
+            case .connection(let socket, _) where !body.hasLoans && clients.takesRepliesAtOnce(socket):
+                let end = deliverRun(from: index, of: body, to: socket)
+                if end > index { index = end &- 1 } else { deliverOne(index, of: body) }
+            default: deliverOne(index, of: body)
+            }
+            index &+= 1
+        }
+        if hasShares { recycleIfAnswered(wave: body.wave) }
+    }
+
+
+    /// Delivers the ordinary replies that follow each other for one connection, and looks at the connection once for all of them.
+    /// Returns where they end.
+    @inline(__always)
+    private mutating func deliverRun(from first: Int, of body: borrowing HopBatch.Body, to client: SocketID)
+        -> Int
+    {
+        var index = first
+        while index < body.requests.count, case .connection(client, let ticket) = body.requests[index].asker,
+            !body.requests[index].flags.contains(.mayBlock)
+        {
+            if index == first { clients.lendBuffer(client.index) }
+            if own.feedsAOF { noteIfWrite(body.requests[index], of: client) }
+            clients.connections[client.index].fulfil(ticket, with: body.reply(index))
+            index &+= 1
+        }
+        if index > first { settleReplies(client.index) }
+        return index
+    }
+
+    @inline(__always)
+    private mutating func noteIfWrite(_ request: HopRequest, of client: SocketID) {
+        if request.writes || base.commands.profile(of: request.command).flags.contains(.write) {
+            noteWrite(of: client)
+        }
+    }
+
+    /// Any reply but that to a share.
+    @inline(never)
+    private mutating func deliverOne(_ index: Int, of body: borrowing HopBatch.Body) {
+        let request = body.requests[index]
+        switch request.asker {
+        case .nobody, .share: break
+        case .connection(let socket, let ticket):
+            if own.feedsAOF { noteIfWrite(request, of: socket) }
+            if body.hasLoans, let lent = body.loans(at: index) {
+                let isPlainGet = ![.mget, .mcread, .exec].contains(request.command)
+                fulfil(socket, ticket: ticket, with: body.reply(index), lent: lent, isPlainGet: isPlainGet)
+            } else if !request.flags.contains(.mayBlock) {
+                fulfil(socket, ticket: ticket, with: body.reply(index))
+            } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {
+                fulfil(socket, ticket: ticket, with: body.reply(index), or: body.wait(at: index))
+            }
+        case .watching(let socket, let ticket):
+            if case .watch(let watch, _) = body.attachment(of: request) { watch.isAwaited = false }
+            fulfil(socket, ticket: ticket, with: RawSpan())
+        case .waitingRead(let socket, let number):
+            let isAwaited = caching.receiveRepeat(body.reply(index), number, of: socket, at: base.instant)
+            if isAwaited { settleReplies(socket.index) }
+        case .scanning(let socket, let ticket, let shard, _, _):
+            scanned(socket, ticket: ticket, shard: shard, index, of: body)
+        case .drawing(let socket, let ticket, let next, let empty, _):
+            drawn(socket, ticket: ticket, next: next, empty: empty, request, body.reply(index))
+        }
+    }
+}

@@ -1,0 +1,133 @@
+import Commands
+import Hooks
+import Keyspace
+import MemoryBudget
+import Scripting
+import Wire
+
+/// How much a write can store.
+enum WriteGrowth {
+    /// About its request, whose bytes are in memory already.
+    case asSent
+    /// Far more, as SETBIT or a script can.
+    case unbounded
+    /// A result that is made of other cores' keys.
+    case result
+}
+
+/// Why an owner refuses a write. It cannot make one wait, since the write may hold the very keys that eviction needs.
+enum MemoryRefusal {
+    case nodeIsFull
+    case groupIsFull(Int)
+}
+
+// A write that runs later than it was admitted, or on another core, is judged again right before it runs: many may be on their way, and
+// each may grow far beyond its size.
+extension CoreState {
+    /// Whether the core that runs a client's writes has to judge them again.
+    @inline(__always)
+    func judgesMemory(of index: ConnectionIndex) -> Bool {
+        (base.tuning.maxMemory > 0 || own.memory.groups.areEnforced)
+            && clients.connections[index].flags.isDisjoint(with: [.executing, .primaryLink])
+    }
+
+    @inline(__always)
+    func needsMemory(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
+        judgesMemory(of: index) && base.commands.profile(of: call.command).flags.contains(.denyOOM)
+            && !isCopy(index, call.command)
+    }
+
+    /// Whether a command may store far more than it sends, under a limit. It then does not travel where nothing can be evicted for it.
+    @inline(__always)
+    func mayOutgrowLimit(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
+        needsMemory(index, call) && own.mayOutgrowRequest(call.command, call.arguments)
+    }
+
+
+
+
+    /// - Parameter soleGroup: the group that gets all of its `bytes`, if there is one.
+    private mutating func refusal(
+        of growth: WriteGrowth, in groups: [Int], soleGroup: Int? = nil, bytes: Int = 0
+    ) -> MemoryRefusal? {
+        for group in groups where !hasRoom(for: growth, in: .group(group)) { return .groupIsFull(group) }
+        if hasRoom(for: growth, in: .all) { return nil }
+        guard let soleGroup, !own.memory.hasKeysToEvict(in: .all, with: own.shard),
+            growth == .asSent || !own.memory.isFarOver(.all, on: own.shard)
+        else {
+            return .nodeIsFull
+        }
+        let brought = WriteCost.bytesBrought(byteCount: bytes, keys: 1)
+        return own.memory.evictOwnKeys(of: soleGroup, for: brought, on: &own.shard, at: base.moment) == .none
+            ? .nodeIsFull : nil
+    }
+
+
+    /// A limit is passed when a write of a batch is about to run. False if the write is refused. A share of a divided transaction cannot
+    /// be, since the other shards run theirs.
+    @inline(never)
+    mutating func judgeWrite(at index: Int, _ body: inout HopBatch.Body) -> Bool {
+        let (request, group) = (body.requests[index], body.group(at: index))
+        let found = refusal(
+            of: own.mayOutgrow(group, in: body) ? .unbounded : .asSent, in: own.groupsWritten(by: group, in: body, base),
+            soleGroup: request.attachment == nil
+                ? own.soleGroupWritten(by: request.command, body.arguments(of: request)) : nil,
+            bytes: Int(request.length))
+        guard let found, !request.asker.isShare else { return true }
+        if Self.removesItemOnFailure(request.command, body.arguments(of: request)) {
+            body.requests[index].command = .mcalter
+            return true
+        }
+        refuse(at: index, &body, with: own.error(for: found))
+        return false
+    }
+
+    /// Before a script runs. Its first write to a full group is refused, if it gets there.
+    mutating func judge(_ script: inout ScriptRequest, _ arguments: Arguments) {
+        guard script.needsMemory, own.isOverMemory(base) else { return }
+        var groups = own.memory.groups.limitedGroups(
+            of: script.command.keyIndices(in: arguments), in: arguments, on: own.shard)
+        if script.script.reach != .declared { groups += own.memory.overfullGroups(on: &own.shard) }
+        for group in groups { _ = hasRoom(for: .unbounded, in: .group(group)) }
+        if !hasRoom(for: .unbounded, in: .all) { script.lacksMemory = true }
+    }
+
+    // MARK: Results across cores
+    //
+    // They lock their destinations while they queue, and those may be all that could be evicted. So a connection sends one at first, and
+    // then as many as would fit if they were as large as the last.
+
+    /// The error for a result that does not fit.
+    mutating func refusalOfResult(of command: CommandID, _ arguments: Arguments) -> String? {
+        guard own.isOverMemory(base) else { return nil }
+        let found = refusal(
+            of: .result, in: own.groupsWritten(by: command, arguments),
+            soleGroup: own.soleGroupWritten(by: command, arguments))
+        return found.map { own.error(for: $0) }
+    }
+
+    /// Before a visit of a relay. All of its results go to the same groups as this member's.
+    mutating func judgeResults(
+        of batch: borrowing RelayBatch, like member: Int, _ terms: inout RelayBatch.Terms
+    ) {
+        terms.refusal = refusalOfResult(of: batch.command(at: member), batch.arguments(at: member))
+        let hasGroups = !own.groupsWritten(by: batch.command(at: member), batch.arguments(at: member)).isEmpty
+        terms.usedBytesMax =
+            own.shard.usedBytes
+            + min(own.memory.unpublishedBytesMax, hasGroups ? own.memory.leastGrowthStepOfGroups : .max)
+    }
+}
+
+extension Call {
+    /// COPY may name another one.
+    var databaseOfResult: DatabaseIndex {
+        guard command == .copy else { return database }
+        for place in (3..<max(3, arguments.count - 1)).reversed() where arguments[place].spells("db") {
+            guard let number = Decimal.parse(arguments[place + 1]),
+                (0..<Int64(databaseCount)).contains(number)
+            else { break }
+            return DatabaseIndex(number: Int(number))
+        }
+        return database
+    }
+}

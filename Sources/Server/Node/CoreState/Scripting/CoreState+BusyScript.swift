@@ -1,0 +1,158 @@
+import Commands
+import Hooks
+import Reactor
+import Scripting
+import Wire
+
+// Scripts that take long: they can be killed, and after `busy-reply-threshold` other clients get BUSY.
+extension CoreState {
+    /// Between the time slices of a script that has run for so long.
+    mutating func watchLongScript(_ run: inout RunningScript, millis: UInt64) {
+        if !run.isLong, let copy = run.arguments {
+            run.isLong = true
+            let command = (0..<copy.ranges.count).map { copy.arguments[$0].copied() }
+            var entry = LongScripts.Entry(
+                run.request.script, command: command, startedMillis: run.time.now.rawValue,
+                hasWritten: run.hasWritten)
+            entry.caller = (run.request.origin, run.request.caller)
+            base.node.scripting.running.add(entry, on: base.id.index)
+            followBusyScripts()
+            if base.coreCount > 1, run.request.script.reach == .declared { narrowLocks(of: run, copy.arguments) }
+        }
+        guard !run.isOverdue, base.tuning.scripts.busyMillis > 0, millis >= base.tuning.scripts.busyMillis else {
+            return
+        }
+        run.isOverdue = true
+        base.node.scripting.running.markOverdue(on: base.id.index)
+        base.logger.warning(
+            "script \(String(decoding: run.request.script.name, as: UTF8.self)) has run for \(millis) ms; other clients get BUSY"
+        )
+        base.tellAllCores { $0.followBusyScripts() }
+    }
+
+
+    /// A long script that uses only declared keys keeps those, and frees the rest of its shards. Each shard locks all of the keys:
+    /// the running core finds a command's journal block by its key, and no other script can start where a key is held.
+    private mutating func narrowLocks(of run: RunningScript, _ arguments: Arguments) {
+        let isQueued = run.request.flags.contains(.holdsKeys)
+        guard let holder = run.holder, holder.lockedKeys == nil, let step = holder.step,
+            let keys = isQueued
+                ? holder.transaction?.declaredKeys : own.declaredKeys(of: run.request.command, arguments),
+            !keys.isEmpty
+        else { return }
+        holder.lockedKeys = Set(keys)
+        if step.work.hold === scripting.stepHolder { exclusive.end() }
+        for part in step.parts where part.keyIndices == nil { base.tell(part.core) { $0.narrow(step, to: keys) } }
+    }
+
+    mutating func forgetLongScript(_ run: RunningScript) {
+        base.node.scripting.running.remove(on: base.id.index)
+        followBusyScripts()
+        if run.isOverdue { base.tellAllCores { $0.followBusyScripts() } }
+    }
+
+    private mutating func followBusyScripts() {
+        if mustYieldToScript { base.conditions.insert(.busyScript) } else { base.conditions.remove(.busyScript) }
+        if pause.isForTransaction { clients.letPausedGo() }
+    }
+
+    /// With one core, commands such as CONFIG SET count on nothing else being under way, so they wait for any
+    /// suspended script.
+    var mustYieldToScript: Bool {
+        base.coreCount == 1 ? base.node.scripting.running.oldest != nil : base.node.scripting.running.busyError != nil
+    }
+
+    // MARK: What was waiting already
+
+    /// In each turn while a script is overdue: answers BUSY to all that waits for keys here. Its place stays in the lock table, empty.
+    @inline(never)
+    mutating func refuseWaiters() {
+        guard !own.locks.isIdle || exclusive.hasWaiting, let error = base.node.scripting.running.busyError
+        else {
+            return
+        }
+        // Their requests are admitted again.
+        while let (client, _) = exclusive.dequeue() { clients.unblock(client) }
+        // A request behind its own client's script is not kept waiting by somebody else.
+        let callers = base.node.scripting.running.callers
+        func isCaller(_ client: SocketID?, on core: CoreID) -> Bool {
+            callers.contains { $0.core == core && $0.socket == client }
+        }
+        for visitor in own.locks.visitors {
+            switch visitor {
+            case .call(let step):
+                guard step.part(of: base.id).state == .waiting else { continue }
+                if !step.clients.contains(where: { isCaller($0, on: step.origin) }) {
+                    refuse(step, with: error)
+                }
+            case .request(let batch):
+                if !isCaller(batch.body.requests.first?.asker.client, on: batch.origin) {
+                    refuse(batch, with: error)
+                }
+            }
+        }
+        deliverToSelf()
+    }
+
+    private mutating func refuse(_ step: Step, with error: String) {
+        let part = step.part(of: base.id)
+        guard step.isRefusable else { return }
+        // What has written on another core has to finish.
+        let earlier = step.settle(.isRefused)
+        guard earlier != .runs else { return }
+        part.state = .refused
+        // A relay has one answer.
+        guard earlier == nil || step.work.relay == nil else { return }
+        part.error = error
+        base.outbox.post(.step(.answer(.busy), step), to: step.origin)
+    }
+
+    private mutating func refuse(_ waiting: HopBatch, with error: String) {
+        guard !waiting.body.isEmpty, !waiting.body.requests.contains(where: \.isRefusalExempt) else { return }
+        base.expiryPins.end(waiting.timeHold.take())
+        let batch = HopBatch(origin: waiting.origin)
+        swap(&batch.body, &waiting.body)
+        refuseAll(&batch.body, with: error)
+        base.outbox.post(.replies(batch), to: batch.origin)
+    }
+
+    /// A script has waited for the shards that `hold` was to get.
+    mutating func refuse(_ script: ScriptRequest, under hold: Hold, with error: String) {
+        letGo(of: hold)
+        let (command, caller, ticket) = (script.command, script.caller, script.ticket)
+        base.tell(script.origin) { $0.refuseWaiting(command, of: caller, ticket: ticket, with: error) }
+    }
+
+    /// Answers a request that has its place among the replies with an error.
+    mutating func refuseWaiting(
+        _ command: CommandID?, of client: SocketID, ticket: UInt32, with error: String
+    ) {
+        var reply = ReplyWriter(version: .v2)
+        reply.error(command == .exec ? Refusal.discarded(error) : error)
+        base.noteRefusal(of: command, reply: reply.buffer.bytes)
+        fulfil(client, ticket: ticket, with: reply.buffer.bytes)
+    }
+}
+
+extension HopRequest {
+    /// A primary's commands and WATCH are never refused, and the repeat of a waiting read has no place for an error. Other shards
+    /// run their shares of a write.
+    fileprivate var isRefusalExempt: Bool {
+        switch asker {
+        case .watching, .waitingRead: true
+        case .share where writes: true
+        default: flags.contains(.replays)
+        }
+    }
+}
+
+extension Step {
+    /// Those who wait for its replies, on its origin.
+    fileprivate var clients: [SocketID] {
+        switch work {
+        case .wave(let wave) where wave.command == nil: wave.clients
+        case .relay(let relay): relay.askers.map(\.client)
+        default: [client.socket]
+        }
+    }
+}

@@ -1,0 +1,233 @@
+import Buffers
+import Commands
+import Hooks
+import MemoryBudget
+import Scripting
+import Service
+import Wire
+
+// EVAL, EVALSHA and FCALL on the caller's core: which script, whether it may run, and where.
+extension CoreState {
+    mutating func beginScript(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
+        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
+        var request: ScriptRequest
+        do throws(ScriptError) {
+            request = try self.request(index, call)
+            if let progress = try admit(&request, index, call) { return progress }
+        } catch {
+            return reject(index, StatIndex(call.command)) { $0.error(error.text) }
+        }
+        let arguments = call.arguments
+        var holder = clients.connections[index].flags.contains(.executing) ? clients.connections[index].hold : nil
+        let core = request.keyCount > 0 ? base.owner(of: arguments[3]) : base.id
+        request.isExclusive = holder != nil || base.coreCount > 1 && !fits(on: core, request, arguments)
+        if request.isExclusive { exclusive.isNeeded = true }
+        if scripting.stepHolder?.shards.contains(core) == true, exclusive.takesLocalScripts,
+            request.script.reach == .declared, clients.connections[index].order.isEmpty
+        {
+            request.isExclusive = true
+        }
+        // Requests to one core stay in order on their way. A script for all would overtake them, and so would a script's messages.
+        let goesAlone = request.isExclusive || request.checksKeys != nil || request.script.mayPublish
+        if !clients.connections[index].order.isEmpty {
+            if goesAlone { return stopUntilAnswered(index) }
+            let staysBehind =
+                request.script.reach == .declared
+                ? !hasDependencies(index, call)
+                : !clients.connections[index].flags.contains(.hasDependencies)
+            guard staysBehind else { return stopUntilAnswered(index) }
+            base.requestFence()
+        }
+        // Where shards are not lent, a script is better off on the core of its first key.
+        if request.isExclusive, holder == nil, request.checksKeys == nil, base.mayLendShard {
+            let shards = shardsNeeded(by: call.command, arguments, reach: request.script.reach)
+            holder = joinExclusiveStep(index, needing: shards)
+            if holder == nil { return awaitExclusiveStep(index, needing: shards) }
+        }
+        if base.conditions.contains(.synchronous), !request.isReadOnly, let progress = holdReplyForReplicas(index)
+        {
+            return progress
+        }
+        clients.connections[index].lastCommand = StatIndex(call.command)
+        // Scripts that hold all shards run one at a time anyway. On one core they share their steps.
+        let holdsAll = request.isExclusive && request.script.reach != .declared
+        notePlace(index, holdsAll ? .first : core, isWrite: holdsAll || !request.isReadOnly)
+        if !monitors.isEmpty {
+            showMonitors(call.command, arguments, in: call.database, from: clients.peerAddress(index))
+        }
+        if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
+        let runsHere = core == base.id && !request.isExclusive && !clients.connections[index].flags.contains(.inWave)
+        if holder != nil || runsHere && mayRunWithoutLock(request, arguments) {
+            holdPushes(of: index)
+            defer { releasePushes(of: index) }
+            if runScript(consume request, arguments, under: holder, replying: .atOnce) { return .goOn }
+            let ticket = clients.awaitPlace(index, for: call)
+            scripting.suspended?.request.ticket = ticket
+        } else {
+            if cluster.isOn, request.keyCount > 0, case let slot = Slot.of(key: arguments[3]),
+                cluster.routes.table.served.contains(Int(slot.rawValue))
+            {
+                request.ownedRoute = self.request(index, slot, isWrite: !request.isReadOnly)
+            }
+            request.ticket = clients.awaitPlace(index, for: call)
+            request.needsMemory =
+                judgesMemory(of: index) && !request.isReadOnly && !request.script.flags.contains(.allowOOM)
+            send(request, call, to: core, of: index)
+        }
+        guard goesAlone else { return .goOn }
+        _ = stopUntilAnswered(index)
+        return .stopAfter
+    }
+
+    private mutating func send(
+        _ request: ScriptRequest, _ call: borrowing Call, to core: CoreID, of index: ConnectionIndex
+    ) {
+        if request.isExclusive {
+            launch(holdShards(for: (request, RequestCopy(call.arguments)), on: core, shards: .all))
+        } else if core == base.id, !clients.connections[index].flags.contains(.inWave) {
+            runLocalScript(request, call.arguments, replying: .later)
+        } else {
+            if core != base.id { base.statistics.counters.hops &+= 1 }
+            let lane = lane(to: core, of: index)
+            // The recipient works off fenced mail in one go anyway.
+            base.outbox.request(call, request, in: lane, sharesBatch: base.office.needsFence)
+        }
+    }
+
+    /// For a script that runs on this core.
+    private func shardsNeeded(by command: CommandID, _ arguments: Arguments, reach: KeyReach) -> ShardSet {
+        guard reach == .declared else { return .all }
+        var shards = ShardSet(base.id)
+        for key in command.keyIndices(in: arguments) {
+            shards.insert(base.owner(of: arguments[key]), coreCount: base.coreCount)
+        }
+        return shards
+    }
+
+    /// Narrows `transaction.shards` to what the scripts among its commands need. Returns the shards of all its commands.
+    @discardableResult
+    mutating func chooseShards(of transaction: Transaction, for commands: borrowing HopBatch.Body) -> ShardSet
+    {
+        let functions = scripting.code.currentFunctions()
+        var (ofScripts, all, keys) = (ShardSet(base.id), ShardSet(base.id), [Locks.Key]?.some([]))
+        for place in commands.requests.indices where base.coreCount > 1 {
+            let request = commands.requests[place]
+            let (command, arguments) = (request.command, commands.arguments(of: request))
+            let reach =
+                command.runsScript
+                ? scripting.code.reach(of: command, named: arguments[1], among: functions) : .declared
+            var needed = ShardSet(base.id)
+            for key in command.keyIndices(in: arguments) {
+                needed.insert(base.owner(of: arguments[key]), coreCount: base.coreCount)
+                keys?.append(Locks.Key(hash: own.shard.hash(arguments[key]).rawValue))
+            }
+            if reach != .declared { (needed, keys) = (.all, nil) }
+            all = all.union(needed, coreCount: base.coreCount)
+            if command.runsScript { ofScripts = ofScripts.union(needed, coreCount: base.coreCount) }
+        }
+        (transaction.functions, transaction.shards, transaction.declaredKeys) = (functions, ofScripts, keys)
+        return all
+    }
+
+    /// Whether the script needs no shard but that core's.
+    private func fits(on core: CoreID, _ request: ScriptRequest, _ arguments: Arguments) -> Bool {
+        for key in 3..<(3 + request.keyCount) where key > 3 && base.owner(of: arguments[key]) != core {
+            return false
+        }
+        return request.script.staysWithItsKeys(
+            arguments, keyCount: request.keyCount, isInCluster: cluster.isOn,
+            trustsHashTags: base.tuning.scripts.trustsHashTags)
+    }
+
+    // MARK: Which script
+
+    private mutating func request(_ index: ConnectionIndex, _ call: borrowing Call) throws(ScriptError)
+        -> ScriptRequest
+    {
+        let pinned = call.flags.contains(.holdsKeys) ? clients.connections[index].transaction?.functions : nil
+        let (script, keyCount) = try scripting.code.find(
+            call.command, call.arguments, scriptLimits, among: pinned)
+        var request = ScriptRequest(
+            script: script, command: call.command, keyCount: keyCount, database: call.database,
+            version: clients.connections[index].reply.version, flags: call.flags, origin: base.id,
+            caller: clients.connections[index].socket)
+        if clients.connections[index].flags.contains(.restricted) { request.user = clients.user(of: index, base) }
+        if base.tuning.limitsClients { request.replyBytesMax = replyBytesMax(for: clients.connections[index].flags) }
+        request.marksError = clients.connections[index].flags.marksScriptError
+        request.isProxied = clients.connections[index].flags.contains(.shared)
+        if let tracker = tracker(of: index) {
+            (request.tracksReads, request.mayBorrowShards) = (tracker.tracksReads, tracker.isKnownToAllCores)
+        }
+        if cluster.isOn, case .checkedCore = cluster.target {
+            request.checksKeys = (clients.connections[index].flags.contains(.corePort), clients.usesOtherPort(index, base))
+        }
+        return request
+    }
+
+    private func replyBytesMax(for flags: Connection.Flags) -> Int {
+        guard flags.isDisjoint(with: .unlimited) else { return 0 }
+        let output = Int(clamping: base.tuning.outputLimit(of: flags).hardBytes)
+        let memory = flags.contains(.noEvict) ? 0 : base.tuning.clientBytesMax
+        let limit = output > 0 && memory > 0 ? min(output, memory) : max(output, memory)
+        return limit > 0 ? max(limit, OutputSize.worthChecking) : 0
+    }
+
+    var scriptLimits: CoreScripts.Limits {
+        CoreScripts.Limits(
+            interpreterBytes: base.tuning.scripts.memoryLimit, maxMemory: replication.configuredMaxMemory,
+            isRunning: scripting.suspended != nil)
+    }
+
+    // MARK: Whether it may run
+
+    /// What a transaction's scripts need: `write` if one may write, `denyOOM` if one cannot start on a full node.
+    mutating func needs(ofScriptsIn requests: borrowing HopBatch.Body) -> CommandFlags {
+        var needs: CommandFlags = []
+        for place in requests.requests.indices {
+            let request = requests.requests[place]
+            needs.formUnion(scripting.code.needs(of: request.command, requests.arguments(of: request)))
+        }
+        return needs
+    }
+
+    /// Throws a refusal; returns how the caller goes on if it has to wait. A script without a shebang line is refused
+    /// only when it tries to write.
+    private mutating func admit(
+        _ request: inout ScriptRequest, _ index: ConnectionIndex, _ call: borrowing Call
+    ) throws(ScriptError) -> Progress? {
+        guard scripting.client != nil else { throw ScriptError("ERR this node runs no scripts") }
+        let flags = request.script.flags
+        let declaresWrites = flags.declaresWrites
+        try request.checkFlags(isInCluster: cluster.isOn)
+        guard !base.conditions.isEmpty || pause.isActive || snapshots.isWalking || own.isOverMemory(base) else { return nil }
+        var needs: CommandFlags = declaresWrites ? .scriptWrite : .unrefused
+        if !flags.contains(.allowStale) { needs.remove(.stale) }
+        var demand = demand(
+            needs, pausesAs: request.isReadOnly || !clients.isPausable(index, call.command) ? nil : .write)
+        if !request.isReadOnly, own.isOverMemory(base), !flags.contains(.allowOOM) {
+            demand.bytesOverLimit = WriteCost.bytesBrought(
+                byteCount: call.arguments.byteCount, keys: request.keyCount)
+            let keys = call.command.keyIndices(in: call.arguments)
+            demand.groups = own.memory.groups.limitedGroups(of: keys, in: call.arguments, on: own.shard)
+            demand.mayWriteAnyGroup = request.script.reach != .declared && !call.flags.contains(.holdsKeys)
+            if !call.flags.contains(.holdsKeys) { demand.sender = index }
+        }
+        let isInTransaction = call.flags.contains(.holdsKeys)
+        let admission = admit(demand)
+        if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
+        switch admission {
+        // Its first write to a full group is refused, if it gets there.
+        case .admitted, .groupIsFull: return nil
+        case .refused(let error): throw ScriptError(error)
+        case .paused: return waitForEndOfPause(index, call.command)
+        case .later(let place): return isInTransaction ? nil : clients.postpone(index, at: place)
+        // A transaction that had room when it began runs to its end.
+        case .lacksMemory where isInTransaction && clients.connections[index].transaction?.lacksMemory == false:
+            return nil
+        case .lacksMemory:
+            if declaresWrites { throw ScriptError("\(Refusal.outOfMemory)") }
+            request.lacksMemory = true
+            return nil
+        }
+    }
+}

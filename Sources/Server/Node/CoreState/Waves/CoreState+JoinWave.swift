@@ -1,0 +1,301 @@
+import Buffers
+import Commands
+import Hooks
+
+extension Connection.Flags {
+    /// It has requests for this core's shard in the turn's wave, which run at the start of the next turn. Later ones follow them there.
+    static var inWave: Self { Self(.inWave) }
+}
+
+// A wave on its origin: requests join it, and are divided among the owners of their keys.
+extension CoreState {
+    /// Starts a turn's wave. The previous wave has run on this core by now, or is waiting for locks.
+    @inline(__always)
+    mutating func beginWave() {
+        if !ordering.waves.members.isEmpty { releaseWaveMembers() }
+    }
+
+    private mutating func releaseWaveMembers() {
+        while let member = ordering.waves.members.popLast() {
+            if clients.isCurrent(member) { clients.connections[member.index].flags.remove(.inWave) }
+        }
+    }
+
+    /// From here on the connection's requests for this core's shard travel in the wave too.
+    mutating func enterWave(_ index: ConnectionIndex) {
+        guard base.tuning.followsDependencies, clients.connections[index].flags.insert(.inWave).inserted else { return }
+        ordering.waves.members.append(clients.connections[index].socket)
+    }
+
+    /// The lane of the outbox that takes a connection's next request for a core.
+    @inline(__always)
+    mutating func lane(to core: CoreID, of index: ConnectionIndex, isLocking: Bool = false) -> Outbox.Lane {
+        if isLocking { return base.outbox.lockingLane(of: core) }
+        guard core == base.id, clients.connections[index].flags.contains(.inWave), base.tuning.ordersMultiShardCalls else {
+            return .init(core)
+        }
+        base.office.needsFence = true
+        return base.outbox.ownLane
+    }
+
+
+    /// Whether a request travels in the `LockingWave`. With a journal, writes across cores do, and so do requests that follow a step.
+    /// Without one, a write across cores does while a long script runs, because only a step can be refused with BUSY on all cores at once.
+    @inline(__always)
+    func needsLockingWave(writesAcrossCores: Bool, isBehindSteps: Bool) -> Bool {
+        own.effects.isOn || own.journaling.startsExpected > 0
+            ? writesAcrossCores || isBehindSteps : writesAcrossCores && !base.node.scripting.running.isEmpty
+    }
+
+    /// Sends the connection's open steps, so that its next request is ordered behind them.
+    mutating func followSteps(_ index: ConnectionIndex, isLocking: Bool) {
+        if isLocking { return launchRelay() }
+        launchOpenSteps()
+        enterWave(index)
+    }
+
+    // MARK: Commands
+
+    /// Sends a command that has one owner, or divides by key or by shard, in the turn's wave.
+    mutating func joinWave(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, owner: CoreID?,
+        isBehindSteps: Bool
+    ) {
+        let isWrite = profile.flags.contains(.write)
+        let isLocking =
+            needsLockingWave(writesAcrossCores: isWrite && owner == nil, isBehindSteps: isBehindSteps)
+            && !call.flags.contains(.holdsKeys)
+        if isBehindSteps { followSteps(index, isLocking: isLocking) }
+        if isLocking {
+            let member = LockingWave.Member(
+                byteCount: call.arguments.bytes.byteCount, isWrite: isWrite,
+                isReplayed: call.flags.contains(.replays), isVerbatim: isWrite && owner == nil,
+                needsStalledCore: hasStalledCores() && needsStalledCore(call.command, call.arguments))
+            withKeys(of: call) { $0.joinLockingWave(index, member, keys: $1) }
+        } else if call.flags.contains(.holdsKeys) {
+            // Inside a transaction there is no fence. The keys are noted as those of a step, so that later requests wait for this one.
+            withKeys(of: call) { $0.clients.noteStep(of: index, on: $1) }
+        }
+        if let owner {
+            forward(index, call, to: owner, in: lane(to: owner, of: index, isLocking: isLocking))
+        } else {
+            let account = clients.replyAccount(index, base)
+            let client = (
+                clients.connections[index].socket, clients.awaitPlace(index, for: call), clients.connections[index].reply.version
+            )
+            if isWrite { base.statistics.counters.multiShardCalls &+= 1 }
+            let way: DividedWay = isLocking ? .locking : call.flags.contains(.holdsKeys) ? .held : .fenced
+            divide(call, profile, for: client, account: account, way: way)
+        }
+        if isLocking, !base.sharesSteps { launchLockingWave() }
+    }
+
+    /// What keeps the shares of a divided command together.
+    enum DividedWay {
+        /// The fence of the turn's wave.
+        case fenced
+        /// The locks of its transaction.
+        case held
+        /// The locks of the open `LockingWave`, or of one that has only this command.
+        case locking, alone
+    }
+
+    /// Gives each core that has keys of a command its share.
+    mutating func divide(
+        _ call: borrowing Call, _ profile: CommandProfile, for client: Step.Client, account: OutputAccount?,
+        way: DividedWay
+    ) {
+        let (isWrite, isLocking) = (profile.flags.contains(.write), way == .locking || way == .alone)
+        let wave = beginRequest(
+            client, isTransaction: false, isWrite: isWrite, isLocking: isLocking, isFenced: way == .fenced)
+        let (command, index) = (Int32(ordering.waves[wave].commands.count), client.socket.index)
+        var request = HopRequest(call, of: .nobody, version: client.version)
+        (request.writes, request.isTracked) = (isWrite, caching.tracksHop)
+        request.isAttributed = way == .alone
+        request.isOutside = way == .alone && ordering.waves[wave].copies.outside != nil
+        splitKeys(of: call, profile)
+        for part in ordering.split.cores.indices {
+            let core = ordering.split.cores[part]
+            if core != base.id {
+                base.statistics.counters.hops &+= way == .alone ? 0 : 1
+            } else if way == .fenced {
+                enterWave(index)
+            }
+            let lane = lane(to: core, of: index, isLocking: isLocking)
+            let share = ordering.waves[wave].addShare()
+            request.asker = .share(client.socket, number: share, command: command, isFirst: part == 0)
+            base.outbox.openBatch(in: lane, forWave: wave, timeOfHolders: call.timeOfHolders)
+            if request.isOutside { base.outbox[lane].requests.outside = ordering.waves[wave].copies.outside }
+            append(part: part, of: call, profile, as: &request, in: lane)
+            if !isWrite { base.outbox.chargeLast(in: lane, to: account) }
+        }
+        ordering.waves[wave].addCommand(call, ordering.split, merge: profile.route.merge, shareOfPart: nil)
+        ordering.split.trim()
+    }
+
+    /// Appends one part of `ordering.split` to the open batch of a lane.
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    private mutating func append(
+        part: Int, of call: borrowing Call, _ profile: CommandProfile, as request: inout HopRequest,
+        in lane: Outbox.Lane
+    ) {
+        guard ordering.split.isDivided else { return base.outbox[lane].requests.append(request, call.arguments) }
+        let first = ordering.split.firstKeyIndex(of: part)
+        request.hash = first == Int(profile.keys.first) ? call.hash : own.shard.hash(call.arguments[first])
+        ordering.split.copy(
+            part: part, of: call.arguments, step: Int(profile.keys.step), as: request,
+            to: &base.outbox[lane].requests)
+    }
+
+    /// Returns the number of the wave.
+    @inline(__always)
+    private mutating func beginRequest(
+        _ client: Step.Client, isTransaction: Bool, isWrite: Bool, isLocking: Bool, isFenced: Bool
+    ) -> Int32 {
+        let wave = ordering.waves.open(isLocking: isLocking)
+        // The write has been admitted, so a shutdown must wait for it.
+        if isWrite, !ordering.waves[wave].hasWrites { base.node.multiWrites.begin(on: base.id) }
+        ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
+        if isFenced, base.tuning.ordersMultiShardCalls { (base.office.needsFence, base.office.hasTimedWave) = (true, true) }
+        return wave
+    }
+
+    // MARK: Transactions
+
+    /// Gives each core one share of a transaction: an EXEC with the commands, or the parts of commands, whose keys that core owns.
+    mutating func divide(
+        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isLocking: Bool
+    ) {
+        let client: Step.Client = (
+            clients.connections[index].socket, clients.awaitPlace(index, requestBytes: transaction.usedBytes),
+            clients.connections[index].reply.version
+        )
+        base.statistics.counters.multiShardCalls &+= 1
+        let wave = beginRequest(
+            client, isTransaction: true, isWrite: transaction.writes, isLocking: isLocking,
+            isFenced: !isLocking)
+        var division = exchange(&ordering.execShares, with: ExecShares())
+        division.begin(wave: wave, client: client, isWrite: transaction.writes, isLocking: isLocking)
+        divide(transaction.commands.body, index, &division, account)
+        for (_, lane, exec) in division.shares {
+            base.outbox[lane].endExec(at: exec)
+            base.outbox[lane].requests[exec].needsMemory = transaction.needsMemory && judgesMemory(of: index)
+        }
+        ordering.execShares = division
+    }
+
+    private mutating func divide(
+        _ queued: borrowing HopBatch.Body, _ index: ConnectionIndex, _ exec: inout ExecShares,
+        _ account: OutputAccount?
+    ) {
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
+            let call = queued.call(of: request, at: base.now, base.tuning)
+            let profile = base.commands.profile(of: request.command)
+            if case .whole(let core) = base.division(of: call, profile).orWhole(on: base.id) {
+                let (share, lane) = share(for: CoreID(core), index, &exec)
+                base.outbox[lane].append(request, of: queued)
+                base.outbox.changeLast(in: lane) { $0.isServedApart = true }
+                base.outbox.chargeLast(in: lane, to: account)
+                ordering.waves[exec.wave].addCommand(inShare: share)
+                continue
+            }
+            let command = Int32(ordering.waves[exec.wave].commands.count)
+            splitKeys(of: call, profile)
+            exec.shareOfPart.removeAll(keepingCapacity: true)
+            for part in ordering.split.cores.indices {
+                let (share, lane) = share(for: ordering.split.cores[part], index, &exec)
+                let asker = Asker.share(exec.client.socket, number: -1, command: command, isFirst: part == 0)
+                var piece = HopRequest(call, of: asker, version: exec.client.version)
+                (piece.isServedApart, piece.isTracked) = (true, request.isTracked)
+                append(part: part, of: call, profile, as: &piece, in: lane)
+                base.outbox.chargeLast(in: lane, to: account)
+                exec.shareOfPart.append(share)
+            }
+            ordering.waves[exec.wave].addCommand(
+                call, ordering.split, merge: profile.route.merge, shareOfPart: exec.shareOfPart)
+            ordering.split.trim()
+        }
+    }
+
+    /// The transaction's share for a core, which begins with an EXEC.
+    private mutating func share(for core: CoreID, _ index: ConnectionIndex, _ exec: inout ExecShares)
+        -> (number: UInt16, lane: Outbox.Lane)
+    {
+        if let number = exec.shares.firstIndex(where: { $0.core == core }) {
+            return (UInt16(number), exec.shares[number].lane)
+        }
+        if core != base.id { base.statistics.counters.hops &+= 1 } else if !exec.isLocking { enterWave(index) }
+        let lane = lane(to: core, of: index, isLocking: exec.isLocking)
+        let asker = Asker.share(
+            exec.client.socket, number: ordering.waves[exec.wave].addShare(), command: -1,
+            isFirst: exec.shares.isEmpty)
+        var request = HopRequest(.exec, of: asker, version: exec.client.version)
+        request.writes = exec.isWrite
+        base.outbox.openBatch(in: lane, forWave: exec.wave, timeOfHolders: nil)
+        exec.shares.append((core, lane, base.outbox[lane].requests.count))
+        base.outbox[lane].requests.append(request)
+        base.outbox[lane].attach(.exec(count: 0, watched: WatchList()))
+        return (UInt16(exec.shares.count - 1), lane)
+    }
+
+    // MARK: Replies
+
+    /// Writes and delivers the reply to a divided request, once all of its shares have come back.
+    mutating func answer(request number: Int, of wave: Int32) {
+        let request = ordering.waves[wave].requests[number]
+        let (client, ticket, version) = request.client
+        var reply = ordering.borrowWriter(version: version)
+        var lent: [LentValue] = []
+        ordering.waves[wave].write(number, to: &reply, lent: &lent)
+        for command in request.commands where request.refusedShare == nil {
+            note(ordering.waves[wave].commands[command], of: wave, client)
+        }
+        if request.isWrite { noteWrite(of: client) }
+        // Each share has been within the limit, but all together may not be.
+        if reply.buffer.count >= OutputSize.worthChecking || !lent.isEmpty, !request.isTransaction,
+            clients.isCurrent(client), let account = clients.connections[client.index].account,
+            !ReplyCharge(account).admit(reply.buffer.count + lent.byteCount)
+        {
+            own.endLoans(of: exchange(&lent, with: []), &base)
+            reply.buffer.removeAll()
+            reply.buffer.append(ReplyCharge.placeholder)
+        }
+        if lent.isEmpty {
+            fulfil(client, ticket: ticket, with: reply.buffer.bytes)
+        } else {
+            fulfil(client, ticket: ticket, with: reply.buffer.bytes, lent: lent, isPlainGet: false)
+        }
+        ordering.giveBack(&reply)
+    }
+
+    /// Adds a divided command to the logs of slow and large commands. The shards have counted it, but only the origin has all of its
+    /// arguments.
+    @inline(__always)
+    private mutating func note(_ command: Wave.Command, of wave: Int32, _ client: ClientID) {
+        guard command.merge != nil else { return }
+        let copy = ordering.waves[wave].copies[command.copy]
+        guard command.slowCycles > 0 || Int(copy.length) &+ command.replyBytes >= base.tuning.noteworthyBytes
+        else {
+            return
+        }
+        var copies = exchange(&ordering.waves[wave].copies, with: RequestBlock())
+        noteDone(0, copy.command, copies.arguments(of: copy), command.replyBytes, of: client)
+        if command.slowCycles > 0 {
+            logSlow(command.slowCycles, copy.command, copies.arguments(of: copy), of: client)
+        }
+        swap(&copies, &ordering.waves[wave].copies)
+    }
+
+    /// Frees a wave for reuse if all of its requests have their replies.
+    mutating func recycleIfAnswered(wave: Int32) {
+        guard ordering.waves[wave].awaited == 0 else { return }
+        if ordering.waves[wave].hasWrites { base.node.multiWrites.end(on: base.id) }
+        let unused = ordering.waves.recycle(wave)
+        if !unused.isEmpty { own.endLoans(of: unused, &base) }
+    }
+}

@@ -1,0 +1,127 @@
+import Hooks
+import Reactor
+import Wire
+
+extension Core where Ring: ~Copyable {
+    /// Hands each connection's replies to the ring, at most one send in flight per connection: everything that
+    /// comes meanwhile gathers in the reply buffer and leaves with the next one. Then closes what has to close.
+    mutating func flush() {
+        state.base.slice.timer.enter(.replies)
+        state.prepareMail()
+        if state.base.active.contains(.replication) {
+            state.base.slice.timer.enter(.replication)
+            flushFeeds()
+        }
+        if state.writesAOF || state.own.feedsAOF {
+            state.base.slice.timer.enter(.aof)
+            writeAOF()
+        }
+        state.base.slice.timer.enter(.replies)
+        if state.own.feedsAOF { state.clients.followAOF(state.base) }
+        // No client may see an effect of this turn before its fence.
+        if state.base.office.needsFence { wakePeers() }
+        let hasSamples = !state.sampler.samples.isEmpty
+        if hasSamples { state.sampler.advance(state.clients.connections) }
+        for index in state.clients.flushList.indices { flush(state.clients.flushList[index]) }
+        if hasSamples {
+            state.sampler.finish(state.clients.connections, at: ring.now(), into: &state.base.statistics.requests)
+        }
+        state.clients.flushList.removeAll(keepingCapacity: true)
+        closeAsked()
+        if !state.links.queued.isEmpty { flushLinks() }
+        performSnapshotSteps()
+        wakePeers()
+    }
+
+    private mutating func flush(_ index: ConnectionIndex) {
+        state.clients.connections[index].flags.remove(.inFlushList)
+        if state.own.feedsAOF { state.clients.settleWrittenEnd(index) }
+        if state.clients.connections[index].dropsOutput {
+            state.clients.connections[index].dropOutput()
+            return state.closeIfDone(index)
+        }
+        let flags = state.clients.connections[index].flags
+        guard flags.isDisjoint(with: [.sending, .closing, .primaryLink, .awaitsReplicas]),
+            flags.contains(.open)
+        else { return }
+        guard !state.clients.connections[index].reply.buffer.isEmpty else {
+            state.closeIfDone(index)
+            return
+        }
+        if state.holdsBack(index) { return }
+        // No part of EXEC's reply leaves before the transaction is in the journal.
+        if state.own.effects.isOn, flags.contains(.executing) { return }
+        let hasLoans = state.clients.connections[index].loans.queuedBytes > 0
+        let copiesLoans = hasLoans && flags.contains(anyOf: .copiesLoans)
+        if flags.contains(.hasWaitingReads) || state.own.feedsAOF || copiesLoans {
+            guard state.beginPartialSend(index, copiesLoans: copiesLoans) else { return }
+        } else {
+            state.clients.connections[index].beginSend()
+        }
+        if flags.contains(.memcached), !state.translateMemcachedReplies(index) { return }
+        state.base.statistics.counters.sends &+= 1
+        if hasLoans, !copiesLoans, let parts = unsafe state.clients.connections[index].parts() {
+            return unsafe ring.send(state.clients.connections[index].socket, parts: parts)
+        }
+        // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
+        let isZeroCopy =
+            state.clients.connections[index].inFlight.count >= state.clients.zeroCopyBytesMin && state.clients.offerZeroCopy(index, state.base)
+        let isAwaited =
+            isZeroCopy || copiesLoans || state.base.isStopping || flags.contains(anyOf: .waitingForSend)
+        unsafe ring.send(
+            state.clients.connections[index].socket, state.clients.connections[index].inFlight.unsafeBytes,
+            isAwaited: isAwaited
+        )
+    }
+
+    private mutating func closeAsked() {
+        if !state.clients.receiveList.isEmpty { changeReceiving() }
+        guard !state.clients.closeList.isEmpty else { return }
+        for socket in state.clients.closeList { ring.close(socket) }
+        state.clients.closeList.removeAll(keepingCapacity: true)
+    }
+
+    private mutating func changeReceiving() {
+        // Who is being closed receives nothing more, and the ring knows nothing of it any more.
+        for change in state.clients.receiveList
+        where state.clients.isCurrent(change.socket)
+            && !state.clients.connections[change.socket.index].flags.contains(.closing)
+        {
+            if change.isPause {
+                ring.pauseReceiving(change.socket)
+            } else {
+                ring.startReceiving(change.socket)
+            }
+        }
+        state.clients.receiveList.removeAll(keepingCapacity: true)
+    }
+
+    /// Publishes the turn's mail, and wakes the cores that sleep over theirs.
+    private mutating func wakePeers() {
+        guard state.base.coreCount > 1 else { return }
+        if !state.monitors.isEmpty { state.mailMonitorLines() }
+        if state.own.journaling.mustWakeAOF || state.own.feedsAOF { wakeAOFWriter() }
+        for core in state.own.takeSleepingDebtors(state.base) {
+            state.base.statistics.counters.wakesSent += 1
+            ring.wake(state.peers[core.index])
+        }
+        if !state.base.outbox.isEmpty || state.base.office.needsFence { postMail() } else { state.own.noteGate(&state.base) }
+    }
+
+    mutating func postMail() {
+        state.publishMail()
+        for index in state.base.outbox.posted.indices { wakeIfAsleep(state.base.outbox.posted[index]) }
+    }
+
+    mutating func wakeIfAsleep(_ core: CoreID) {
+        guard core != state.base.id, state.base.office.mustWake(core) else { return }
+        state.base.statistics.counters.wakesSent += 1
+        ring.wake(state.peers[core.index])
+    }
+}
+
+extension Connection {
+    @unsafe fileprivate mutating func parts() -> [UnsafeRawBufferPointer]? {
+        unsafe loans.beginSend(of: inFlight)
+    }
+}
