@@ -1,5 +1,6 @@
 import Glibc
 import Node
+import NodeControl
 import PerfSupport
 import Reactor
 import Wire
@@ -31,7 +32,7 @@ final class Simulation {
         deadlines = Array(repeating: .past, count: cores)
         node = try SteppedNode(
             cores: cores, directives: directives, arenaBytes: 128 << 20, disk: world.disk,
-            seed: UInt64(number + 1)
+            seed: UInt64(number + 1), controlPlane: StandardControlPlane.self
         ) { SimulatedRing(world, core: $0) }
         for _ in 0..<20 {
             settle()

@@ -3,6 +3,7 @@ import Hooks
 import Keyspace
 import Logging
 import Node
+import NodeControl
 import Reactor
 import Service
 
@@ -44,7 +45,7 @@ struct CoreThread: Sendable {
             enableOptions(on: &ring)
             node.runCore(
                 id, ring: ring, shard: shard, settings: settings,
-                listeners: listeners.map { ($0.number, $0.descriptor) }, gate: gate)
+                listeners: listeners.map { ($0.number, $0.descriptor) }, gate: gate, controlPlane: StandardControlPlane.self)
         } catch {
             gate.report(id, .failed(error.description))
         }

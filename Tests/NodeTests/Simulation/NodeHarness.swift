@@ -1,3 +1,4 @@
+import NodeControl
 import BasicContainers
 import Cluster
 @testable import Hooks
@@ -78,7 +79,7 @@ final class NodeHarness {
         memory.arenaBytes = arenaBytes
         memory.hugePages = false
         guard let shard = Shard(memory) else { throw NoShard() }
-        let state = CoreState(id: id, node: node, shard: shard, tuning: tuning)
+        let state = CoreState(id: id, node: node, shard: shard, tuning: tuning, controlPlane: StandardControlPlane.self)
         var core = Core(ring: SimulatedRing(world, core: id.index), state: state)
         core.state.peers = (0..<node.coreCount).map { WakeHandle(rawValue: Int32($0)) }
         for door in [ListenerIndex.main, .corePort, .bus] {

@@ -6,14 +6,14 @@ import Reactor
 
 // Who a client is, and where it has come from.
 extension Clients {
-    func peerAddress(_ index: ConnectionIndex) -> String { clientSocket(index).peerAddress }
+    package func peerAddress(_ index: ConnectionIndex) -> String { clientSocket(index).peerAddress }
 
     private func clientSocket(_ index: ConnectionIndex) -> ClientSocket {
         ClientSocket(
             descriptor: connections[index].descriptor, isUnix: connections[index].flags.contains(.unixSocket))
     }
 
-    func traits(of index: ConnectionIndex, _ base: borrowing CoreBase) -> ClientTraits {
+    package func traits(of index: ConnectionIndex, _ base: borrowing CoreBase) -> ClientTraits {
         let flags = connections[index].flags
         let kind: ClientKind =
             flags.contains(.primaryLink)
@@ -25,19 +25,19 @@ extension Clients {
     }
 
     /// This core, if the client has come through its port and so takes it for a server of its own.
-    func endpoint(of connection: ConnectionIndex, _ base: borrowing CoreBase) -> CoreID? {
+    package func endpoint(of connection: ConnectionIndex, _ base: borrowing CoreBase) -> CoreID? {
         connections[connection].flags.contains(.corePort) ? base.id : nil
     }
 
     /// The core ports that a client is told of: those of its own transport, if there are any.
-    func corePorts(for connection: ConnectionIndex, _ base: borrowing CoreBase) -> [UInt16] {
+    package func corePorts(for connection: ConnectionIndex, _ base: borrowing CoreBase) -> [UInt16] {
         let first = base.tuning.tls.corePortBase
         guard first != 0, connections[connection].flags.contains(.tls) else { return base.node.corePorts }
         return (0..<base.coreCount).map { first + UInt16($0) }
     }
 
     /// Whether a client uses TLS and the cluster bus does not, or the reverse.
-    func usesOtherPort(_ connection: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
+    package func usesOtherPort(_ connection: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
         connections[connection].flags.contains(.tls) != base.tuning.tls.coversCluster
     }
 
@@ -57,7 +57,7 @@ extension Clients {
         if connections[index].identity == nil { connections[index].identity = ConnectionIdentity() }
     }
 
-    func tcpDescriptor(_ index: ConnectionIndex) -> Int32? {
+    package func tcpDescriptor(_ index: ConnectionIndex) -> Int32? {
         connections[index].flags.contains(.unixSocket) ? nil : connections[index].descriptor
     }
 
@@ -73,7 +73,7 @@ extension Clients {
 
     /// Whether a connection applies the primary's stream.
     @inline(__always)
-    func isPrimaryLink(_ index: ConnectionIndex) -> Bool { connections[index].flags.contains(.primaryLink) }
+    package func isPrimaryLink(_ index: ConnectionIndex) -> Bool { connections[index].flags.contains(.primaryLink) }
 
     func sender(_ socket: SocketID?) -> (address: String, name: [UInt8]) {
         guard let socket, isCurrent(socket) else { return ("", []) }

@@ -17,12 +17,12 @@ extension Clients {
         flushHeldConnections()
     }
 
-    func hasAOFStatusChanged(_ base: borrowing CoreBase) -> Bool {
+    package func hasAOFStatusChanged(_ base: borrowing CoreBase) -> Bool {
         base.node.aof.status.acknowledged.load(ordering: .acquiring) != heldReplies.acknowledged
             || base.node.aof.status.health.load(ordering: .acquiring) != heldReplies.health
     }
 
-    mutating func flushHeldConnections() {
+    package mutating func flushHeldConnections() {
         guard !heldReplies.connections.isEmpty else { return }
         for index in heldReplies.connections.indices {
             let connection = heldReplies.connections[index]

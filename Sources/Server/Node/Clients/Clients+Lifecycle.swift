@@ -17,7 +17,7 @@ extension Clients {
     }
 
     /// Executes nothing more, sends what is to be said, then closes.
-    mutating func closeAfterReply(_ index: ConnectionIndex) {
+    package mutating func closeAfterReply(_ index: ConnectionIndex) {
         // All of a transaction, or nothing.
         if connections[index].flags.contains(.executing) {
             connections[index].afterExec = max(connections[index].afterExec, .closesAfterReply)
@@ -40,7 +40,7 @@ extension Clients {
     }
 
     /// The connection makes room for another client: it was refused, or is on its way out.
-    mutating func uncount(_ index: ConnectionIndex, _ base: borrowing CoreBase) {
+    package mutating func uncount(_ index: ConnectionIndex, _ base: borrowing CoreBase) {
         guard connections[index].flags.contains(.counted) else { return }
         connections[index].flags.remove(.counted)
         connectionCount -= 1
@@ -56,14 +56,14 @@ extension Clients {
 
     /// Whether the slot still belongs to this very connection.
     @inline(__always)
-    func isCurrent(_ socket: SocketID) -> Bool {
+    package func isCurrent(_ socket: SocketID) -> Bool {
         let index = socket.index
         return index.offset < connections.count && connections[index].socket == socket
     }
 
     /// Puts a connection on the flush list once.
     @inline(__always)
-    mutating func addToFlushList(_ index: ConnectionIndex) {
+    package mutating func addToFlushList(_ index: ConnectionIndex) {
         guard !connections[index].flags.contains(.inFlushList) else { return }
         connections[index].flags.insert(.inFlushList)
         flushList.append(index)

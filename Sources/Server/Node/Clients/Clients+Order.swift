@@ -63,7 +63,7 @@ extension Clients {
         dependencies[number].noteStep(on: keys, ticket: ticket)
     }
 
-    func mayReportInPipeline(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
+    package func mayReportInPipeline(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
         let flags = connections[index].flags
         guard base.coreCount > 1, base.tuning.followsDependencies, flags.isDisjoint(with: [.executing, .primaryLink])
         else { return false }
@@ -73,7 +73,7 @@ extension Clients {
     }
 
     /// Replies cannot be held back once they are asked for.
-    func hasRoomForReport(_ index: ConnectionIndex, isLarge: Bool) -> Bool {
+    package func hasRoomForReport(_ index: ConnectionIndex, isLarge: Bool) -> Bool {
         connections[index].order.count < (isLarge ? 32 : 256)
     }
 

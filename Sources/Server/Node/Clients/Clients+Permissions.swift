@@ -9,11 +9,11 @@ import Wire
 // What a connection's user may do.
 extension Clients {
     /// The user whose permissions hold for a connection.
-    func user(of index: ConnectionIndex, _ base: borrowing CoreBase) -> User {
+    package func user(of index: ConnectionIndex, _ base: borrowing CoreBase) -> User {
         isPrimaryLink(index) ? .unrestricted : connections[index].user ?? base.tuning.access.users.defaultUser
     }
 
-    mutating func assign(_ user: User, to index: ConnectionIndex) {
+    package mutating func assign(_ user: User, to index: ConnectionIndex) {
         // The default user is not retained, nor a restricted one: all cores would count references on one cache line.
         connections[index].user = !user.isUnrestricted ? User(copying: user) : user.isDefault ? nil : user
         connections[index].flags.subtract([.restricted, .staleUser])
@@ -37,13 +37,13 @@ extension Clients {
     }
 
     /// Adds to the ACL log.
-    func recordDenial(_ denial: Denial, user: String, context: AccessLog.Context, client: String, _ base: borrowing CoreBase) {
+    package func recordDenial(_ denial: Denial, user: String, context: AccessLog.Context, client: String, _ base: borrowing CoreBase) {
         base.node.admin.record(
             denial, user: user, context: context, client: client, entriesMax: base.tuning.access.logEntriesMax)
     }
 
     /// Whether `enable-debug-command` or `enable-protected-configs` admits this client.
-    func isAdmitted(_ index: ConnectionIndex, by admission: Settings.Admission) -> Bool {
+    package func isAdmitted(_ index: ConnectionIndex, by admission: Settings.Admission) -> Bool {
         switch admission {
         case .no: false
         case .yes: true
@@ -53,7 +53,7 @@ extension Clients {
         }
     }
 
-    func logContext(_ index: ConnectionIndex) -> AccessLog.Context {
+    package func logContext(_ index: ConnectionIndex) -> AccessLog.Context {
         connections[index].flags.contains(anyOf: [.inTransaction, .executing]) ? .multi : .toplevel
     }
 
@@ -78,7 +78,7 @@ extension Clients {
         return flags.isDisjoint(with: [.readonly, .write]) ? nil : Refusal.monitorsOnly
     }
 
-    func visibility(to client: ClientID, _ base: borrowing CoreBase) -> KeyVisibility {
+    package func visibility(to client: ClientID, _ base: borrowing CoreBase) -> KeyVisibility {
         let index = client.index
         guard isCurrent(client), connections[index].flags.contains(.authenticated) else { return .noKeys }
         return connections[index].flags.contains(.restricted) ? .readable(by: user(of: index, base)) : .allKeys

@@ -23,7 +23,7 @@ extension Clients {
 
     /// Takes the place of the reply to a request that others keep until they have answered it.
     @inline(__always)
-    mutating func awaitPlace(_ index: ConnectionIndex, for call: borrowing Call) -> UInt32 {
+    package mutating func awaitPlace(_ index: ConnectionIndex, for call: borrowing Call) -> UInt32 {
         connections[index].lastCommand = StatIndex(call)
         return awaitPlace(index, requestBytes: call.arguments.bytes.byteCount)
     }

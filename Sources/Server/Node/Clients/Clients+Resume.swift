@@ -5,7 +5,7 @@ import Reactor
 // Letting connections go on that have waited.
 extension Clients {
     /// The connection goes on with what it carries, later in this turn.
-    mutating func unblock(_ socket: SocketID) {
+    package mutating func unblock(_ socket: SocketID) {
         guard isCurrent(socket) else { return }
         let index = socket.index
         connections[index].flags.remove(.blocked)
@@ -26,7 +26,7 @@ extension Clients {
     }
 
     /// The request at hand, and all behind it, go on in the next turn.
-    mutating func postpone(_ index: ConnectionIndex, at place: Int? = nil) -> Progress {
+    package mutating func postpone(_ index: ConnectionIndex, at place: Int? = nil) -> Progress {
         connections[index].flags.insert(.resuming)
         postponed.insert(connections[index].socket, at: min(place ?? .max, postponed.count))
         return .stopBefore
@@ -68,7 +68,7 @@ extension Clients {
 
     /// Those whose commands may run now go on, who came first before the others; they are looked at again, and may be paused
     /// again.
-    mutating func letPausedGo() {
+    package mutating func letPausedGo() {
         var paused: [(since: Int64, socket: SocketID)] = []
         for index in connections.indices where connections[index].isPaused {
             paused.append((connections[index].lastActiveAt, connections[index].socket))

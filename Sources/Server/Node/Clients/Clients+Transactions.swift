@@ -36,7 +36,7 @@ extension Clients {
     }
 
     /// What a client watches: nothing once it has said EXEC.
-    func watched(_ index: ConnectionIndex) -> WatchList {
+    package func watched(_ index: ConnectionIndex) -> WatchList {
         (connections[index].hold == nil ? connections[index].transaction?.watched : nil) ?? WatchList()
     }
 }

@@ -8,9 +8,9 @@ import Wire
 
 /// The connections of one core: their buffers, the order of their replies, their waits, permissions and accounts. It knows no shard.
 /// Lives on that core.
-struct Clients: ~Copyable {
-    var connections = ConnectionTable()
-    var connectionCount = 0
+package struct Clients: ~Copyable {
+    package var connections = ConnectionTable()
+    package var connectionCount = 0
     /// Connections with replies to send.
     var flushList = UniqueArray<ConnectionIndex>()
     /// Connections that the ring has to close.
@@ -31,7 +31,7 @@ struct Clients: ~Copyable {
     var zeroCopyBytesMin = Int.max
     var zeroCopy: ZeroCopyReplies?
     var clientBudget = ClientBudget()
-    var heldReplies = HeldReplies()
+    package var heldReplies = HeldReplies()
     /// Ranges of the inline request that was parsed last, in its parser's canonical form.
     var inlineRanges: [ArgumentRange] = []
     /// Bytes that a reply of another core has taken lately.

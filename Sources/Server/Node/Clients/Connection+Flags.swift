@@ -1,6 +1,6 @@
 extension Connection {
     /// States that are on or off.
-    struct Flags: OptionSet {
+    package struct Flags: OptionSet {
         /// Gives each flag its bit. A flag that only one file cares about is described there.
         enum Bit: UInt64, CaseIterable {
             case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
@@ -14,48 +14,50 @@ extension Connection {
             case dropsOutput, sendsCopies, importSource
         }
 
-        let rawValue: UInt64
+        package let rawValue: UInt64
+
+package init(rawValue: UInt64) { self.rawValue = rawValue }
 
         /// This place of the table is in use.
-        static var open: Self { Self(.open) }
+        package static var open: Self { Self(.open) }
         /// Has given the password, or needs none.
-        static var authenticated: Self { Self(.authenticated) }
+        package static var authenticated: Self { Self(.authenticated) }
         /// Answers what is queued, then closes; nothing more is executed.
         static var closingAfterReply: Self { Self(.closingAfterReply) }
         /// The ring is closing it; nothing more is sent.
-        static var closing: Self { Self(.closing) }
+        package static var closing: Self { Self(.closing) }
         /// It has a `WaitReason`: later requests wait in `carry`.
-        static var blocked: Self { Self(.blocked) }
+        package static var blocked: Self { Self(.blocked) }
         /// Stands in the core's flush list.
         static var inFlushList: Self { Self(.inFlushList) }
         /// One send is in flight.
         static var sending: Self { Self(.sending) }
         /// CLIENT REPLY OFF.
-        static var replyOff: Self { Self(.replyOff) }
+        package static var replyOff: Self { Self(.replyOff) }
         /// CLIENT REPLY SKIP was said: has no reply itself, and then the next command has none.
-        static var replySkipNext: Self { Self(.replySkipNext) }
-        static var replySkipThis: Self { Self(.replySkipThis) }
+        package static var replySkipNext: Self { Self(.replySkipNext) }
+        package static var replySkipThis: Self { Self(.replySkipThis) }
         /// The reply of the command under way is dropped.
         static let silenced: Flags = [.replyOff, .replySkipThis, .replySkipNext]
-        static var noEvict: Self { Self(.noEvict) }
-        static var noTouch: Self { Self(.noTouch) }
+        package static var noEvict: Self { Self(.noEvict) }
+        package static var noTouch: Self { Self(.noTouch) }
         /// CLIENT IMPORT-SOURCE ON.
-        static var importSource: Self { Self(.importSource) }
-        static var monitor: Self { Self(.monitor) }
+        package static var importSource: Self { Self(.importSource) }
+        package static var monitor: Self { Self(.monitor) }
         /// Came over the Unix socket.
         static var unixSocket: Self { Self(.unixSocket) }
         /// READONLY was said (cluster clients).
-        static var readOnly: Self { Self(.readOnly) }
+        package static var readOnly: Self { Self(.readOnly) }
         /// CLIENT CAPA redirect.
-        static var followsRedirects: Self { Self(.followsRedirects) }
+        package static var followsRedirects: Self { Self(.followsRedirects) }
         /// Came to `memcached-port`.
-        static var memcached: Self { Self(.memcached) }
+        package static var memcached: Self { Self(.memcached) }
         /// The previous command was ASKING.
-        static var asking: Self { Self(.asking) }
+        package static var asking: Self { Self(.asking) }
         /// The peer has closed its side; what it asked is still answered.
         static var peerClosed: Self { Self(.peerClosed) }
         /// Came to the port of this very core, not to the node's.
-        static var corePort: Self { Self(.corePort) }
+        package static var corePort: Self { Self(.corePort) }
         /// No further request may be executed, now or ever.
         static let refusing: Flags = [.blocked, .throttled, .resuming, .closingAfterReply, .closing]
         /// Not every request may be executed at once.
@@ -83,7 +85,7 @@ extension Connection {
         /// Something is to be done as soon as the replies have left.
         static let waitingForSend: Flags = [.closingAfterReply, .peerClosed, .throttled, .hasWaitingReads]
         /// Counts as a client: neither refused nor on its way out.
-        static var counted: Self { Self(.counted) }
+        package static var counted: Self { Self(.counted) }
         /// It came to a full node, and `ClientReserve` judges its requests.
         static var inReserve: Self { Self(.inReserve) }
         /// Replies of it wait for the log to be on the disk.
@@ -91,22 +93,22 @@ extension Connection {
         /// Its last command blocked it, so the next may too: what is parsed behind that would be parsed again.
         static var stepping: Self { Self(.stepping) }
         /// Goes on with what it carries, later in this turn or in the next: what comes meanwhile stands behind that.
-        static var resuming: Self { Self(.resuming) }
+        package static var resuming: Self { Self(.resuming) }
         /// MULTI was said: what follows is queued.
         static var inTransaction: Self { Self(.inTransaction) }
         /// It has something in flight that a later request could overtake: see `Dependencies`.
         static var hasDependencies: Self { Self(.hasDependencies) }
         /// The commands of its transaction are being executed: it holds all their keys.
-        static var executing: Self { Self(.executing) }
+        package static var executing: Self { Self(.executing) }
         /// Applies the primary's stream. Its socket is a `Link`'s, and no limit or refusal holds for it.
-        static var primaryLink: Self { Self(.primaryLink) }
+        package static var primaryLink: Self { Self(.primaryLink) }
         /// A replica: a `ReplicaFeed` sends on it.
-        static var replicaLink: Self { Self(.replicaLink) }
-        static let replicationLink: Flags = [.primaryLink, .replicaLink]
+        package static var replicaLink: Self { Self(.replicaLink) }
+        package static let replicationLink: Flags = [.primaryLink, .replicaLink]
         /// Its replies wait for `sync-replicas` (`HeldWrites`).
-        static var awaitsReplicas: Self { Self(.awaitsReplicas) }
+        package static var awaitsReplicas: Self { Self(.awaitsReplicas) }
         /// Has at least one pub/sub subscription.
-        static var subscribed: Self { Self(.subscribed) }
+        package static var subscribed: Self { Self(.subscribed) }
     }
 }
 
@@ -116,5 +118,5 @@ extension Connection.Flags {
 
     /// Whether at least one of `others` is there.
     @inline(__always)
-    func contains(anyOf others: Self) -> Bool { !isDisjoint(with: others) }
+    package func contains(anyOf others: Self) -> Bool { !isDisjoint(with: others) }
 }

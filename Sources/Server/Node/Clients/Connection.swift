@@ -14,16 +14,16 @@ import Wire
 ///
 /// An idle connection owns no buffers: the reply buffer is lent from the core's pool while there is something to
 /// say, and the query buffer exists only while a request is incomplete or has to wait.
-struct Connection: ~Copyable {
-    var socket: SocketID
+package struct Connection: ~Copyable {
+    package var socket: SocketID
     /// Of the socket, to ask the kernel for its addresses.
     var descriptor: Int32
     /// While it `hasDependencies`: their number in the core's `DependencyTable`.
     var dependencies: UInt32 = 0
     /// Unique over the node's life: CLIENT ID.
-    var id: UInt64
-    var flags: Flags = []
-    var database = DatabaseIndex(rawValue: 0)
+    package var id: UInt64
+    package var flags: Flags = []
+    package var database = DatabaseIndex(rawValue: 0)
     var lastCommand: StatIndex = .none
     /// With strict pipeline order: the one core that all awaited replies come from.
     var awaitedCore: CoreID?
@@ -39,37 +39,37 @@ struct Connection: ~Copyable {
     var parser = RequestParser()
     var carry = QueryBuffer()
     /// Replies that may be sent.
-    var reply = ReplyWriter(version: .v2)
+    package var reply = ReplyWriter(version: .v2)
     /// Replies that are being sent.
     var inFlight = ByteBuffer()
     /// Large values that belong into `reply` and `inFlight`, and are sent from their shards.
     var loans = ReplyLoans()
     /// Replies that wait for other cores.
-    var order = ReplyOrder()
+    package var order = ReplyOrder()
     /// Wraps around. The `RequestSampler` compares it with the client's writes, and then sets it to their number.
     var receiveCount: UInt16 = 0
     /// Under a memory limit, it sends a result across cores only while fewer replies are awaited.
     var resultWindow: UInt16 = 1
     /// The first bytes of `reply` that wait for the log, and for how much of it; 0: none do.
-    var heldCount: UInt32 = 0
+    package var heldCount: UInt32 = 0
     var heldEnd: Int64 = 0
     /// A journal position that covers its last write; `.max` until the end of the turn in which that is answered.
-    var writtenEnd: Int64 = 0
+    package var writtenEnd: Int64 = 0
     /// KiB of unread output that it may have beyond the usual before it is not worked for any more.
     var patience: UInt32 = 0
     /// KiB of the replies in flight that the kernel has.
     var takenKiB: UInt32 = 0
     /// What it has queued or watches.
-    var transaction: Transaction?
+    package var transaction: Transaction?
     /// The keys of its transaction, from EXEC on; of the script client, those of its script.
-    var hold: Hold?
-    var memcached: MemcachedClient?
+    package var hold: Hold?
+    package var memcached: MemcachedClient?
     /// Nil for the default user.
     var user: User?
     /// Names and totals that only CLIENT LIST and its like read.
-    var identity: ConnectionIdentity?
+    package var identity: ConnectionIdentity?
     /// Shared with the cores that build replies for it; made when a limit first applies.
-    var account: OutputAccount?
+    package var account: OutputAccount?
     /// Its part of `ClientBudget.bytes`.
     var countedBytes = 0
 
@@ -99,15 +99,15 @@ struct Connection: ~Copyable {
     }
 
     /// What becomes of it when its transaction has run, which nothing may interrupt.
-    var afterExec: Transaction.Ending {
+    package var afterExec: Transaction.Ending {
         get { transaction?.ending ?? .stays }
         set { transaction?.ending = newValue }
     }
 
-    var dropsOutput: Bool { flags.contains(.dropsOutput) }
+    package var dropsOutput: Bool { flags.contains(.dropsOutput) }
 
     /// Nothing more is executed for it.
-    var isLeaving: Bool { !flags.isDisjoint(with: [.closingAfterReply, .closing]) }
+    package var isLeaving: Bool { !flags.isDisjoint(with: [.closingAfterReply, .closing]) }
 
     /// The reply written since `start` waits behind awaited ones.
     mutating func park(since start: Int) { order.park(from: &reply.buffer, since: start) }

@@ -2,19 +2,19 @@ import BasicContainers
 import Hooks
 
 /// The connections of one core. A free place has a connection without a socket.
-struct ConnectionTable: ~Copyable {
+package struct ConnectionTable: ~Copyable {
     /// A table of up to so many places is not worth shrinking.
     static var placesKept: Int { 1024 }
 
     private var places = UniqueArray<Connection>()
 
-    subscript(index: ConnectionIndex) -> Connection {
+    package subscript(index: ConnectionIndex) -> Connection {
         @inline(__always) _read { yield places[index.offset] }
         @inline(__always) _modify { yield &places[index.offset] }
     }
 
     var count: Int { places.count }
-    var indices: some Sequence<ConnectionIndex> { (0..<count).lazy.map { ConnectionIndex($0) } }
+    package var indices: some Sequence<ConnectionIndex> { (0..<count).lazy.map { ConnectionIndex($0) } }
     var byteCount: Int { places.capacity * MemoryLayout<Connection>.stride }
 
     mutating func makePlace(_ index: ConnectionIndex) {

@@ -8,7 +8,7 @@ import MemoryBudget
 // connection's total output is that its commands wait while it has a backlog.
 
 extension Connection.Flags {
-    static var shared: Self { Self(.shared) }
+    package static var shared: Self { Self(.shared) }
 }
 
 extension Connection {

@@ -6,5 +6,5 @@ extension Connection.Flags {
 
 extension NodeContext {
     /// Reads the certificate files again.
-    func reloadCertificates() { configuration.withLock { tls.reload(from: $0, logger: logger) } }
+    package func reloadCertificates() { configuration.withLock { tls.reload(from: $0, logger: logger) } }
 }

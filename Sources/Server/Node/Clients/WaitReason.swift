@@ -1,5 +1,5 @@
 /// Why a connection's further requests wait in its query buffer. `CoreState.block` sets it, and `unblock` clears it.
-enum WaitReason: UInt8, CaseIterable {
+package enum WaitReason: UInt8, CaseIterable {
     /// The replies to all that it has asked so far.
     case earlierReplies
     /// The first attempt of a blocking command, on another core.
@@ -55,7 +55,7 @@ extension Connection {
     var waitsOpenEnded: Bool { wait?.isOpenEnded == true }
     /// It waits for more than other cores' answers.
     var waitsLong: Bool { wait?.endsWithinTurns == false }
-    var isPaused: Bool { wait == .pause || wait == .briefPause }
+    package var isPaused: Bool { wait == .pause || wait == .briefPause }
     /// Its EXEC is about to run.
     var awaitsExec: Bool { flags.contains(.inTransaction) && wait?.endsWithinTurns == true }
 }

@@ -2,7 +2,7 @@ import Keyspace
 import Reactor
 
 /// When the periodic work of a core is due. Lives on one core.
-struct BackgroundState {
+package struct BackgroundState {
     /// Nanoseconds between two rounds of bookkeeping.
     static let roundNanos: UInt64 = 1_000_000_000
     var nextRound = Instant(nanoseconds: 0)
@@ -16,7 +16,7 @@ struct BackgroundState {
     var looked = UnixMillis(rawValue: 0)
     /// The same for `lookAround`.
     var lookedAround = UnixMillis(rawValue: 0)
-    var clock = TurnClock()
+    package var clock = TurnClock()
 
     init() {}
 }

@@ -20,7 +20,7 @@ extension CoreBase {
     }
 
     /// Something took so many cycles.
-    mutating func noteLatency(_ cycles: UInt64, of event: LatencyEvent) {
+    package mutating func noteLatency(_ cycles: UInt64, of event: LatencyEvent) {
         guard cycles >= tuning.latencyCycles else { return }
         latency.note(event, millis: Int64(Cycles.micros(cycles) / 1000), at: now)
     }

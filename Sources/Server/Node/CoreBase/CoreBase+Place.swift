@@ -16,7 +16,7 @@ extension CoreBase {
 
     /// The core that owns `key`. A node of one core does not compute the slot.
     @inline(__always)
-    func owner(of key: RawSpan) -> CoreID {
+    package func owner(of key: RawSpan) -> CoreID {
         coreCount == 1 ? id : owner(of: Slot.of(key: key))
     }
 

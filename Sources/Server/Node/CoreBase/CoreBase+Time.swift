@@ -6,12 +6,12 @@ import Reactor
 // Keeps `CoreClock` in step with the wall clock and with the waves in the mail, and gives steps their time.
 extension CoreBase {
     /// The time at which a request that runs at once sees deadlines.
-    @inline(__always) var now: UnixMillis { clock.now }
+    @inline(__always) package var now: UnixMillis { clock.now }
 
     /// Takes a reading of the clocks.
     /// - Parameter look: reads the wall clock, and after it the monotonic clock.
     @inline(__always)
-    mutating func readClock(at instant: Instant, cycles: UInt64, look: () -> (wall: Int64, after: Instant)) {
+    package mutating func readClock(at instant: Instant, cycles: UInt64, look: () -> (wall: Int64, after: Instant)) {
         let setBack = node.wallClock.setBackMillis.load(ordering: .relaxed)
         let nanos =
             background.clock.mustLook(at: instant, setBackMillis: setBack)
@@ -117,5 +117,5 @@ extension CoreBase {
         }
     }
 
-    var moment: Moment { Moment(now: now, instant: instant) }
+    package var moment: Moment { Moment(now: now, instant: instant) }
 }

@@ -8,35 +8,35 @@ import Logging
 
 /// What all parts of a core need: its place in the node, its settings, time, mail and counters. It knows neither a connection nor the shard.
 /// Lives on one core.
-struct CoreBase: ~Copyable {
-    let id: CoreID
+package struct CoreBase: ~Copyable {
+    package let id: CoreID
     /// How many cores the node has.
-    let coreCount: Int
+    package let coreCount: Int
     /// What all cores share: read-only values, atomics, inboxes.
-    let node: NodeContext
+    package let node: NodeContext
     /// What this core shows the others.
-    let panel: CorePanel
-    let commands: CommandIndex
+    package let panel: CorePanel
+    package let commands: CommandIndex
     /// So many neighbouring slots have the same core; nil outside cluster mode.
-    let stripeWidth: Int?
+    package let stripeWidth: Int?
     /// The core's copy of the settings that the loop reads; replaced by CONFIG SET.
-    var tuning: CoreTuning
-    var statistics: CoreStatistics
-    var latency = LatencyMonitor()
+    package var tuning: CoreTuning
+    package var statistics: CoreStatistics
+    package var latency = LatencyMonitor()
     /// Read right after each turn's wait, and again whenever a millisecond has passed (`followTime`).
-    var clock = CoreClock()
-    var instant = Instant(nanoseconds: 0)
+    package var clock = CoreClock()
+    package var instant = Instant(nanoseconds: 0)
     var expiryPins: TimeHolds
-    var background = BackgroundState()
-    var slice: TurnSlice
+    package var background = BackgroundState()
+    package var slice: TurnSlice
     var outbox: Outbox
     var office: PostOffice
     /// What keeps ordinary commands from running.
-    var conditions: Conditions = []
+    package var conditions: Conditions = []
     /// The features that the loop runs and asks for deadlines.
-    var active = FeatureSet.all
+    package var active = FeatureSet.all
     /// The node is stopping: connections go as soon as they are answered.
-    var isStopping = false
+    package var isStopping = false
     private let inPlace = InPlace()
 
 init(id: CoreID, node: NodeContext, tuning: CoreTuning) {
@@ -55,7 +55,7 @@ init(id: CoreID, node: NodeContext, tuning: CoreTuning) {
 }
 
     /// For lines that the operator reads.
-    var logger: Logger { node.sink.logger(core: id.index) }
+    package var logger: Logger { node.sink.logger(core: id.index) }
 
     mutating func setCondition(_ condition: Conditions, isOn: Bool) {
         if isOn { conditions.formUnion(condition) } else { conditions.subtract(condition) }

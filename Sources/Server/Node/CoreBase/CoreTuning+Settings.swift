@@ -9,7 +9,7 @@ import Wire
 
 extension CoreTuning {
     /// What a core reads of the settings.
-    init(_ settings: Settings) {
+    package init(_ settings: Settings) {
         // No file of Redis's format has longer ones, and none could be loaded.
         parserLimits = RequestParser.Limits(maxBulkLength: Int(min(settings.maxBulkBytes, 512 << 20)))
         queryBufferLimit = Int(settings.queryBufferLimitBytes)

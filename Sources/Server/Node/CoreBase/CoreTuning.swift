@@ -9,17 +9,17 @@ import Wire
 
 /// The settings that a core reads while it works: a copy of its own, replaced as a whole by CONFIG SET. Lives on
 /// one core.
-struct CoreTuning: Sendable {
-    var parserLimits = RequestParser.Limits.default
-    var queryBufferLimit = 1 << 30
+package struct CoreTuning: Sendable {
+    package var parserLimits = RequestParser.Limits.default
+    package var queryBufferLimit = 1 << 30
     var maxClients = 10_000
     var clientReserve = 0
     /// Bytes that the buffers of all of them may take together; 0 for no limit.
     var clientBytesMax = 0
     /// Bytes that all shards may use together; 0 for no limit.
-    var maxMemory = 0
+    package var maxMemory = 0
     /// What goes when that is reached, and for how many cycles a turn.
-    var eviction = EvictionRules()
+    package var eviction = EvictionRules()
     var evictionCycles = UInt64.max
     var keyGroups = KeyGroupSettings()
     /// How long a request may wait for others; 0: not at all.
@@ -42,7 +42,7 @@ struct CoreTuning: Sendable {
     /// Cycles from which on a command is worth a second look: a small part of a millisecond, or less if one of the next two is.
     var noteworthyCycles = UInt64.max
     /// Bytes of request and reply from which on a command is passed to `noteTraffic`.
-    var noteworthyBytes = Int.max
+    package var noteworthyBytes = Int.max
     /// Cycles from which on a command enters the slow log; the largest number: never.
     var slowLogCycles = UInt64.max
     /// Cycles from which on a delay enters LATENCY HISTORY; the largest number: never.
@@ -50,7 +50,7 @@ struct CoreTuning: Sendable {
     /// Entries that the slow log keeps.
     var slowLogEntriesMax = 128
     var tracksLatency = true
-    var databases = 16
+    package var databases = 16
     /// How long a stopping node waits for replies in flight.
     var shutdownSeconds = 10
     /// Idle clients are closed after so many seconds; 0: never.
@@ -58,20 +58,20 @@ struct CoreTuning: Sendable {
     var outputLimits = BufferLimits.none
     /// `pipeline-order strict`.
     var hasStrictOrder = false
-    var expiresActively = true
-    var snapshots = SnapshotSettings()
-    var allowsDebug = Settings.Admission.no
-    var admitsToProtectedConfigs = Settings.Admission.no
-    var log = AOFSettings()
-    var replication = ReplicationSettings()
-    var access = AccessSettings()
-    var tls = TLSSettings()
+    package var expiresActively = true
+    package var snapshots = SnapshotSettings()
+    package var allowsDebug = Settings.Admission.no
+    package var admitsToProtectedConfigs = Settings.Admission.no
+    package var log = AOFSettings()
+    package var replication = ReplicationSettings()
+    package var access = AccessSettings()
+    package var tls = TLSSettings()
     var cluster = ClusterSettings()
     var scripts = ScriptSettings()
-    var caching = CachingSettings()
-    var values = ValueSettings()
-    var region = RegionSettings()
-    var traffic = TrafficSettings()
+    package var caching = CachingSettings()
+    package var values = ValueSettings()
+    package var region = RegionSettings()
+    package var traffic = TrafficSettings()
     var keyEvents: KeyEventClasses = []
     /// False only in debug builds, for the test that shows what the ordering is for.
     var ordersMultiShardCalls = true

@@ -5,7 +5,7 @@ import Reactor
 // once turns to another node. The Unix socket cannot be opened again if the snapshot fails: it serves until that is there.
 extension NodeContext {
     /// Whoever connects over TCP from now on is refused by the kernel. The ports stay taken, in case the node goes on.
-    func refuseClients() {
+    package func refuseClients() {
         lockForShutdown()
         isRefusingClients.store(true, ordering: .relaxed)
         // The snapshot waits for a long script, and an operator must be able to connect and end that.
@@ -17,7 +17,7 @@ extension NodeContext {
     }
 
     /// The node goes on after all.
-    func admitClients() {
+    package func admitClients() {
         defer { shutdownLock.release() }
         isRefusingClients.store(false, ordering: .relaxed)
         let backlog = settings.tcpBacklog

@@ -24,56 +24,56 @@ import Service
 import Synchronization
 
 /// What all cores share. Shared: everything in it is constant after the start, atomic, or an inbox.
-final class NodeContext: Sendable {
+package final class NodeContext: Sendable {
     static let coresMax = CPUList.coresMax
     let coreCount: Int
-    let identity: NodeIdentity
+    package let identity: NodeIdentity
     let mail: MailGrid
-    let renames: CommandRenames
+    package let renames: CommandRenames
     let multiWrites: MultiWrites
-    let memory: NodeMemory
+    package let memory: NodeMemory
     let wallClock = WallClockSetting()
     let dictionaries = NodeDictionaries()
-    let placement: NodePlacement
+    package let placement: NodePlacement
     let clientMemory = ClientMemory()
-    let journal = Journal()
-    let replication = SharedReplication()
-    let subscriptions = SubscriptionDirectory()
-    let admin: SharedAdministration
-    let tls = SharedTLS()
-    let scripting = SharedScripting()
+    package let journal = Journal()
+    package let replication = SharedReplication()
+    package let subscriptions = SubscriptionDirectory()
+    package let admin: SharedAdministration
+    package let tls = SharedTLS()
+    package let scripting = SharedScripting()
     let caching = NodeCaching()
     let disk: any Disk
-    let aof: SharedAOF
+    package let aof: SharedAOF
     let resolver = NameResolver()
     let shutdownLock = ShutdownLock()
-    let persistence: SnapshotStatus
-    let sink: LogSink
+    package let persistence: SnapshotStatus
+    package let sink: LogSink
     let logger: Logger
     /// The directives in force.
-    var configuration: SharedSettings { admin.settings }
+    package var configuration: SharedSettings { admin.settings }
     /// The port of each core; empty without `core-ports`.
-    let corePorts: [UInt16]
+    package let corePorts: [UInt16]
     /// Nil outside cluster mode.
-    let cluster: ClusterContext?
-    let region: RegionContext?
+    package let cluster: ClusterContext?
+    package let region: RegionContext?
     /// The listening TCP sockets of all cores.
-    let listeners: [Int32]
+    package let listeners: [Int32]
     /// What each core shows the others.
     let cores: [CorePanel]
-    let sleeperReports: [SleeperReport]
+    package let sleeperReports: [SleeperReport]
     /// The threads that wait for a disk.
-    let diskThreads: [DiskThread]
+    package let diskThreads: [DiskThread]
     /// All places where this node waits for something outside it.
-    let holdPoints: [HoldPoint]
+    package let holdPoints: [HoldPoint]
     /// Asked to stop: cores finish what is in flight and end.
-    let isStopping = Atomic<Bool>(false)
+    package let isStopping = Atomic<Bool>(false)
     /// A stop has begun, by a signal or by SHUTDOWN. It may still fail.
     let isRefusingClients = Atomic<Bool>(false)
     /// The data has been loaded.
-    let isServing = Atomic<Bool>(false)
+    package let isServing = Atomic<Bool>(false)
     /// The cores that have learned of that.
-    let servingCores = Atomic<Int>(0)
+    package let servingCores = Atomic<Int>(0)
     /// The exit code of the process, once it is stopping.
     let exitCode = Atomic<Int32>(0)
     // Written by all cores, and so kept apart from what every turn reads.
@@ -82,7 +82,7 @@ final class NodeContext: Sendable {
     let waiterCount = PaddedCounter()
     private let clientIDs = PaddedCounter()
     /// The Unix time at which a delayed `flush_all` is due; 0 if there is none.
-    let flushDueMillis = Atomic<Int64>(0)
+    package let flushDueMillis = Atomic<Int64>(0)
 
     init(
         coreCount: Int, identity: NodeIdentity, store: SettingsStore, sink: LogSink, corePorts: [UInt16],
@@ -124,24 +124,24 @@ final class NodeContext: Sendable {
     func takeClientID() -> UInt64 { clientIDs.value.add(1, ordering: .relaxed).newValue }
 
     /// The directives in force, typed. Takes a lock and reads texts: not for the data path.
-    var settings: Settings { Settings(configuration.withLock { $0 }) }
+    package var settings: Settings { Settings(configuration.withLock { $0 }) }
 
     /// The first base of the AOF is not whole yet: a node that stopped now would lose what it has acknowledged.
     /// Takes a lock: not for the data path.
-    var isBeginningLog: Bool { aof.lacksFirstBase && settings.log.isOn }
+    package var isBeginningLog: Bool { aof.lacksFirstBase && settings.log.isOn }
 
     /// Ends the node with exit code 1.
-    func stopWithFailure() {
+    package func stopWithFailure() {
         exitCode.store(1, ordering: .releasing)
         isStopping.store(true, ordering: .sequentiallyConsistent)
         Signals.reportCoreEnded()
     }
 
     /// Bytes used by the shards of all cores, as of their last turns. Reads every core's panel: not for the data path.
-    var usedBytes: Int { memory.usedBytes }
+    package var usedBytes: Int { memory.usedBytes }
 
     /// Writes of all shards, as of their last rounds.
-    var changes: UInt64 { cores.reduce(0) { $0 &+ $1.changes.load(ordering: .relaxed) } }
+    package var changes: UInt64 { cores.reduce(0) { $0 &+ $1.changes.load(ordering: .relaxed) } }
 
     /// What core `core` shows.
     func panel(of core: CoreID) -> CorePanel { cores[core.index] }

@@ -3,13 +3,13 @@ import Synchronization
 
 /// The wall clock as one core tells it: by the monotonic clock, which each turn reads anyway, and ten times a second by a
 /// look at the wall. A clock that is set is followed within a tenth of a second. Lives on one core.
-struct TurnClock {
+package struct TurnClock {
     static var nanosBetweenLooks: UInt64 { 100_000_000 }
     /// Nanoseconds from the monotonic clock to the wall's.
     var offset: Int64 = 0
-    var nextLook = Instant.past
+    package var nextLook = Instant.past
     /// `WallClockSetting.setBackMillis` as of `offset`.
-    private(set) var setBackMillis: Int64 = 0
+    package private(set) var setBackMillis: Int64 = 0
 
     init() {}
 

@@ -3,7 +3,7 @@ import Reactor
 /// How long a turn may work on one kind of thing (requests that came in, those that were put off, another core's) before the
 /// others have theirs. Who asks for more than that goes on in the next turn, so that one client's long pipeline, or its
 /// slow commands, keep nobody waiting. Lives on one core.
-struct TurnSlice {
+package struct TurnSlice {
     /// Enough for some five thousand ordinary requests.
     static let micros: Int64 = 2000
 
@@ -13,10 +13,10 @@ struct TurnSlice {
     /// Nothing has been done in it yet: however late it is, the first thing is.
     private var isFresh = true
     /// Something has been put off: the next turn must not sleep.
-    var hasLeftWork = false
+    package var hasLeftWork = false
 
     /// So many microseconds the core does nothing at all at the beginning of its next turn (DEBUG SLEEP).
-    var standstillMicros: UInt32 = 0
+    package var standstillMicros: UInt32 = 0
 
     var timer = TurnTimer()
 

@@ -18,7 +18,7 @@ extension CoreState {
     /// Once a millisecond: what others may have said about snapshots.
     private mutating func lookAround() {
         base.background.lookedAround = base.now
-        if base.id == .first { answerOtherThreads() }
+        if base.id == .first { controlPlane.answerOtherThreads(on: &self) }
         followCongestion()
     }
 
@@ -41,7 +41,7 @@ extension CoreState {
         base.panel.keys.store(own.shard.keyCount, ordering: .relaxed)
         base.panel.changes.store(own.shard.changes, ordering: .relaxed)
         if replication.importMode.endLeaseIfDue(at: base.instant) { updateReplicationConditions() }
-        startDueJobs()
+        controlPlane.startDueJobs(on: &self)
         base.panel.rounds.add(1, ordering: .relaxed)
         own.memory.updatePeak()
         reportWarnings()

@@ -1,6 +1,6 @@
 extension CoreState {
     /// The core works with new settings from now on.
-    mutating func take(_ configured: CoreTuning) {
+    package mutating func take(_ configured: CoreTuning) {
         let old = base.tuning
         let new = tunedForRole(configured)
         base.tuning = new

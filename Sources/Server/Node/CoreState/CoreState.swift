@@ -20,21 +20,22 @@ import Scripting
 /// It does not know the ring, so commands and machines are written against it without a type parameter, and run
 /// unchanged over the simulated ring. What needs the ring (sends, closes, wake-ups) is left in a list that `Core`
 /// works off at the end of the turn.
-struct CoreState: ~Copyable {
-    var base: CoreBase
-    var own: ShardOwner
-    var clients = Clients()
+package struct CoreState: ~Copyable {
+    package var base: CoreBase
+    package var own: ShardOwner
+    package var clients = Clients()
+    let controlPlane: any ControlPlane.Type
 
     /// Connections to other servers.
-    var links: Links
-    var replication: ReplicationState
-    var pubsub: CorePubSub
-    var scripting: ScriptingState
-    var caching: CoreCaching
-    var blocking = BlockingState()
-    var regions = RegionState()
-    var cluster: ClusterState
-    var migration: MigrationState
+    package var links: Links
+    package var replication: ReplicationState
+    package var pubsub: CorePubSub
+    package var scripting: ScriptingState
+    package var caching: CoreCaching
+    package var blocking = BlockingState()
+    package var regions = RegionState()
+    package var cluster: ClusterState
+    package var migration: MigrationState
     var placement: CorePlacement
     var arrival: MigratingConnection?
 
@@ -50,23 +51,24 @@ struct CoreState: ~Copyable {
     var listenerNumbers: [Int] = []
     /// How to wake each core.
     var peers: [WakeHandle] = []
-    var ordering = OrderingState()
+    package var ordering = OrderingState()
     var exclusive = ExclusiveState()
     var lending = LendingState()
-    var control = ControlState()
+    package var control = ControlState()
     var sampler = RequestSampler()
-    var pause = PauseState() { didSet { base.active.insert(.pause) } }
-    var snapshots: Snapshots
+    package var pause = PauseState() { didSet { base.active.insert(.pause) } }
+    package var snapshots: Snapshots
     /// It is not decided yet what the node starts from.
-    var awaitsStart = false
+    package var awaitsStart = false
     /// The node's monitors.
-    var monitors: MonitorState
-    var aof: AOFState
+    package var monitors: MonitorState
+    package var aof: AOFState
     /// What goes on when the disk thread is done.
     var diskWaits = DiskWaits()
-    var admin: Administration
+    package var admin: Administration
 
-    init(id: CoreID, node: NodeContext, shard: consuming Shard, tuning: CoreTuning) {
+    init(id: CoreID, node: NodeContext, shard: consuming Shard, tuning: CoreTuning, controlPlane: any ControlPlane.Type) {
+self.controlPlane = controlPlane
 base = CoreBase(id: id, node: node, tuning: tuning)
 own = ShardOwner(shard, base)
         cluster = ClusterState(

@@ -11,11 +11,11 @@ extension NodeHandle {
     /// `Core<IORing>` is instantiated here because the compiler specialises the loop only inside this module.
     package func runCore(
         _ id: CoreID, ring: consuming IORing, shard: consuming Shard, settings: Settings,
-        listeners: [(number: Int, descriptor: Int32)], gate: StartGate
+        listeners: [(number: Int, descriptor: Int32)], gate: StartGate, controlPlane: any ControlPlane.Type
     ) {
         context.memory.addStartupBytes(shard.usedBytes)
         var core = Core(
-            ring: ring, state: CoreState(id: id, node: context, shard: shard, tuning: CoreTuning(settings)))
+            ring: ring, state: CoreState(id: id, node: context, shard: shard, tuning: CoreTuning(settings), controlPlane: controlPlane))
         if let buffers = core.ring.zeroCopy {
             core.state.clients.zeroCopy = ZeroCopyReplies(buffers)
             core.state.clients.zeroCopyBytesMin = max(settings.io.zeroCopyBytesMin, ByteBuffer.markableMin)

@@ -17,9 +17,9 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
 
         init(
             _ id: CoreID, of node: NodeContext, ring: consuming Ring, shard: consuming Shard,
-            tuning: CoreTuning
+            tuning: CoreTuning, controlPlane: any ControlPlane.Type
         ) {
-            core = Core(ring: ring, state: CoreState(id: id, node: node, shard: shard, tuning: tuning))
+            core = Core(ring: ring, state: CoreState(id: id, node: node, shard: shard, tuning: tuning, controlPlane: controlPlane))
         }
 
         // Functions of their own: the compiler's ownership check takes long where a `Core` is used in a loop of a long function.
@@ -40,7 +40,7 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
     ///   - makeRing: the ring of a core, which listens for clients at index 0 and whose wake handle is the core's number.
     package init(
         cores count: Int, directives: [String: String], arenaBytes: Int, disk: any Disk, seed: UInt64 = 1,
-        makeRing: (Int) -> Ring
+        controlPlane: any ControlPlane.Type, makeRing: (Int) -> Ring
     ) throws(Failure) {
         var store = SettingsStore()
         for (name, value) in directives { store.assume(name, value) }
@@ -59,7 +59,7 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
         for index in 0..<count {
             guard let shard = Shard(memory) else { throw .noAddressSpace }
             members.append(
-                Member(CoreID(index), of: node, ring: makeRing(index), shard: shard, tuning: tuning))
+                Member(CoreID(index), of: node, ring: makeRing(index), shard: shard, tuning: tuning, controlPlane: controlPlane))
             members[index].connect(toPeers: count)
         }
         for member in members { member.start() }

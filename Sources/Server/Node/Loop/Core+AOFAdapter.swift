@@ -13,7 +13,7 @@ extension Core where Ring: ~Copyable {
             if state.aof.writeShared(to: &ring, at: &state.base.instant, isBesideSnapshot: isBesideSnapshot) {
                 wakeCoresAwaitingAOF()
             }
-            return state.performAOFActions()
+            return state.controlPlane.performAOFActions(on: &state)
         }
         let end = state.base.node.journal.endForAOF
         state.readJournalForAOF()
@@ -28,7 +28,7 @@ extension Core where Ring: ~Copyable {
     mutating func aofFileEvent(_ event: Event) {
         state.aof.fileEvent(event, &ring, at: state.base.instant)
         state.own.journaling.mustWakeAOF = true
-        state.performAOFActions()
+        state.controlPlane.performAOFActions(on: &state)
     }
 
     /// The node stops: what is still to be written goes to the disk before the core ends. If that fails, the exit status says so.
@@ -47,6 +47,6 @@ extension Core where Ring: ~Copyable {
             state.replication.followSyncedOffset(aof: state.aof.durablePosition)
         }
         if hasStatusChanged { wakeCoresAwaitingAOF() }
-        state.performAOFActions()
+        state.controlPlane.performAOFActions(on: &state)
     }
 }

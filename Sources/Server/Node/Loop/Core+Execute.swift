@@ -111,7 +111,7 @@ extension Core where Ring: ~Copyable {
 }
 
 /// Whether a connection's next request may be executed.
-enum Progress {
+package enum Progress {
     case goOn
     /// This request has to wait: it was not executed.
     case stopBefore

@@ -16,7 +16,7 @@ extension ShardOwner {
     }
 
     /// Until `endCollecting`, effects are collected apart from the core's batch, if the part has joined a block.
-    mutating func beginCollecting(for part: Part, _ base: borrowing CoreBase) {
+    package mutating func beginCollecting(for part: Part, _ base: borrowing CoreBase) {
         if effects.isOn, !part.audience.isEmpty { swapCollector(base) }
     }
 
@@ -28,7 +28,7 @@ extension ShardOwner {
     }
 
     /// Moves what was collected into the step's block.
-    mutating func endCollecting(for step: Step, _ base: borrowing CoreBase) {
+    package mutating func endCollecting(for step: Step, _ base: borrowing CoreBase) {
         guard journaling.isCollecting else { return }
         swapCollector(base)
         moveSpare(to: step, base)

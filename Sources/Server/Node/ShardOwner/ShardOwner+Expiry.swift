@@ -58,7 +58,7 @@ extension ShardOwner {
     }
 
     /// Before the journal ends. Redis, which may read it next, knows an invalidation only by the DELs of its keys.
-    mutating func reclaimInvalidatedKeys() {
+    package mutating func reclaimInvalidatedKeys() {
         guard effects.isOn, !shard.isReplaying, !shard.keepsExpired, locks.isIdle else { return }
         shard.reclaimAllInvalidatedKeys()
     }

@@ -8,7 +8,7 @@ extension ShardOwner {
     /// The shards use more than `maxmemory`, or a key group more than its `max`; or this shard has grown so much that `makeRoom` has to
     /// look at the other cores again.
     @inline(__always)
-    func isOverMemory(_ base: borrowing CoreBase) -> Bool {
+    package func isOverMemory(_ base: borrowing CoreBase) -> Bool {
         shard.isGroupStrained || base.tuning.maxMemory > 0 && (pressure(base).isOver || memory.hasGrown(shard))
     }
 

@@ -129,7 +129,7 @@ extension ShardOwner {
         return true
     }
 
-    func isKeyLocked(_ key: [UInt8]) -> Bool {
+    package func isKeyLocked(_ key: [UInt8]) -> Bool {
         !locks.isIdle && locks.isLocked(.init(hash: shard.hash(key.span.raw).rawValue))
     }
 

@@ -68,7 +68,7 @@ extension ShardOwner {
 
     /// How near the node is to the limit. The other cores' part is as of the start of the turn.
     @inline(__always)
-    func pressure(_ base: borrowing CoreBase) -> MemoryPressure {
+    package func pressure(_ base: borrowing CoreBase) -> MemoryPressure {
         MemoryPressure(
             limit: base.tuning.maxMemory,
             used: memory.whole.usedBytesOfOthers + shard.usedBytes + memory.clientBytes)

@@ -5,17 +5,17 @@ import Synchronization
 extension ShardOwner {
     /// Whether this core's writes go to the AOF, and their replies wait for it.
     @inline(__always)
-    var feedsAOF: Bool { journaling.audience.contains(.aof) }
+    package var feedsAOF: Bool { journaling.audience.contains(.aof) }
 
     /// Whether replicas receive this core's writes from now on. Call it in the body of an all-shard step.
-    mutating func setJournalsForReplicas(_ isOn: Bool, _ base: inout CoreBase) {
+    package mutating func setJournalsForReplicas(_ isOn: Bool, _ base: inout CoreBase) {
         setJournals(isOn, for: .replicas, &base)
         // It is unknown what the stream so far has ended with.
         base.noteLastWrite()
     }
 
     /// Adds or removes a consumer of this core's writes.
-    mutating func setJournals(_ isOn: Bool, for consumer: Journal.Audience, _ base: inout CoreBase) {
+    package mutating func setJournals(_ isOn: Bool, for consumer: Journal.Audience, _ base: inout CoreBase) {
         guard journaling.audience.contains(consumer) != isOn else { return }
         publishEffects(base)
         journaling.audience.formSymmetricDifference(consumer)
@@ -30,7 +30,7 @@ extension ShardOwner {
 
     /// Appends this core's pending writes to the journal. Runs before any reply or message leaves the core.
     @inline(__always)
-    mutating func publishEffects(_ base: borrowing CoreBase) {
+    package mutating func publishEffects(_ base: borrowing CoreBase) {
         if effects.isOn { publishBatch(base) }
     }
 
@@ -44,7 +44,7 @@ extension ShardOwner {
         effects.removeAll()
     }
 
-    mutating func publishOutsideOfStep(_ base: borrowing CoreBase) {
+    package mutating func publishOutsideOfStep(_ base: borrowing CoreBase) {
         if !journaling.isCollecting, !effects.isInTransaction { publishEffects(base) }
     }
 
@@ -55,4 +55,6 @@ extension ShardOwner {
             && base.node.journal.endForAOF - base.node.aof.status.taken.load(ordering: .relaxed)
                 > Int64(base.tuning.log.backlogBytesMax)
     }
+
+package mutating func repeatFieldTTLs() { (effects.repeatsFieldTTLs, journaling.spare.repeatsFieldTTLs) = (true, true) }
 }

@@ -20,7 +20,7 @@ extension ShardOwner {
     }
 
     /// Whether a watched key is here and is not what it was. It is watched on.
-    mutating func differs(_ key: WatchList.Key, _ base: borrowing CoreBase) -> Bool {
+    package mutating func differs(_ key: WatchList.Key, _ base: borrowing CoreBase) -> Bool {
         key.watch.core == base.id && key.watch.differs(key.position, on: &shard, at: base.now)
     }
 }

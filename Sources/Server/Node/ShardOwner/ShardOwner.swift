@@ -6,16 +6,16 @@ import MemoryBudget
 
 /// A shard, and the work that only its core may do: expiry, eviction, locks, watches and journaling. It knows no connection.
 /// Lives on one core.
-struct ShardOwner: ~Copyable {
-    var shard: Shard
+package struct ShardOwner: ~Copyable {
+    package var shard: Shard
     /// This core's writes that are not in the journal yet.
-    var effects = EffectLog.batch(isOn: false)
+    package var effects = EffectLog.batch(isOn: false)
     var journaling = JournalingState()
-    var memory: CoreMemory
-    var compression: CoreCompression
-    var keyGroups: CoreKeyGroups
+    package var memory: CoreMemory
+    package var compression: CoreCompression
+    package var keyGroups: CoreKeyGroups
     /// Who may touch this shard's keys, and in which order.
-    var locks = Locks()
+    package internal(set) var locks = Locks()
     /// See `borrowKeys`.
     var spareKeys: [Locks.Key] = []
     /// The lengths of the answers to the shares that are being served.

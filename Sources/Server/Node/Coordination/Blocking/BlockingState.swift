@@ -11,16 +11,16 @@ import Reactor
 ///     replies, unblocks ◀──────────────────  the reply
 ///
 /// Bound: one waiter for each connection.
-struct BlockingState {
+package struct BlockingState {
     var attempts: [SocketID: Waiter.Attempt] = [:]
-    var waiters: [SocketID: Waiter] = [:]
+    package var waiters: [SocketID: Waiter] = [:]
     /// Why waits end whose waiters another core had claimed at that moment.
     var endings: [SocketID: Waiter.Ending] = [:]
     /// Those with a time-out, the latest first.
-    var timed: [Waiter] = []
+    package var timed: [Waiter] = []
     /// The role and the routes that the waiters were last checked against.
     var wasReplica = false
-    var routesVersion: UInt64 = 0
+    package var routesVersion: UInt64 = 0
 
 }
 

@@ -10,7 +10,7 @@ import Wire
 ///
 /// A core claims the waiter before it runs the command, and the client's core cannot end a claimed waiter. So a wait ends
 /// either with the command's reply or without the command having run: no element is taken for a client that timed out.
-final class Waiter: Sendable {
+package final class Waiter: Sendable {
     /// A blocking command whose first reply has not come back.
     struct Attempt {
         let command: CommandID
@@ -26,7 +26,7 @@ final class Waiter: Sendable {
     }
 
     /// Why a wait ends without the command's reply.
-    enum Ending: Sendable {
+    package enum Ending: Sendable {
         case timeout
         case error(String)
         case clientLeft

@@ -11,7 +11,7 @@ import Wire
 /// Owned by one core at a time: the origin fills it and posts it, the owner of the keys executes it and posts it
 /// back, the origin takes the replies out and puts it into its pool. Request bytes are copied (some 100 bytes
 /// each), so that no receive buffer is pinned while another core is busy. A large request brings the buffer that it was collected in.
-final class HopBatch: @unchecked Sendable {
+package final class HopBatch: @unchecked Sendable {
     /// Requests after which another batch is begun; all leave at the end of the turn.
     static let requestsMax = 256
     /// So it is after so many bytes.

@@ -29,7 +29,7 @@ struct LockKey: Hashable, Sendable {
 ///
 /// Bound: each waiting request blocks its connection or belongs to a batch of another core's turn, so the queues
 /// hold at most what the connections of the node may have outstanding.
-struct LockTable<Call, Request> {
+package struct LockTable<Call, Request> {
     typealias Key = LockKey
 
     /// What may run now, in this order.
@@ -105,7 +105,7 @@ struct LockTable<Call, Request> {
     var gate: [Gated] = []
     var wholeShardHolder: Int?
     /// No call is here: requests need not ask.
-    var isIdle = true
+    package var isIdle = true
 
     init() {}
 
@@ -158,7 +158,7 @@ struct LockTable<Call, Request> {
     func isLocked(_ key: Key) -> Bool { isGateClosed || held.index(of: key.hash) != nil }
 
     /// Whether a call holds the whole shard or waits for it.
-    var isWholeShardLocked: Bool { isGateClosed }
+    package var isWholeShardLocked: Bool { isGateClosed }
 
     /// Whether a request for these keys must wait; nil for one that looks at the whole shard.
     func areLocked(_ keys: [Key]?) -> Bool { keys?.contains(where: isLocked) ?? !isIdle }
@@ -347,9 +347,9 @@ struct LockTable<Call, Request> {
 }
 
 extension LockTable: KeyLocks {
-    func isLocked(hash: UInt64) -> Bool { !isIdle && isLocked(Key(hash: hash)) }
+    package func isLocked(hash: UInt64) -> Bool { !isIdle && isLocked(Key(hash: hash)) }
 
-    func isInUse(hash: UInt64) -> Bool {
+    package func isInUse(hash: UInt64) -> Bool {
         guard let index = wholeShardHolder ?? held.index(of: hash).map({ Int(held[$0].head) }) else {
             return false
         }

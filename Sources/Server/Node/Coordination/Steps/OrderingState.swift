@@ -4,17 +4,17 @@ import Keyspace
 import Reactor
 import Wire
 
-typealias Locks = LockTable<Step, HopBatch>
+package typealias Locks = LockTable<Step, HopBatch>
 
 /// What a core keeps for the waves and steps that it begins.
-struct OrderingState: ~Copyable {
+package struct OrderingState: ~Copyable {
     private static let recentMax = 64
     private static let recentBytesMax = 2048
 
     /// The cores that have been in one turn for long, and when they were last looked for.
     var stalled = (cores: [CoreID](), at: UnixMillis(rawValue: 0))
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
-    var reloadStep: Step?
+    package var reloadStep: Step?
 
     var waves = WaveTable()
     /// The commands that have been dispatched and not launched yet. No connection has commands in both that share a key.

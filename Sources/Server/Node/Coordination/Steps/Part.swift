@@ -6,7 +6,7 @@ import Keyspace
 import Reactor
 
 /// One shard's share of a step. Its core touches it during a round, and the origin between rounds.
-final class Part: @unchecked Sendable {
+package final class Part: @unchecked Sendable {
     enum State {
         case waiting
         case holding

@@ -33,9 +33,9 @@ enum StepMessage {
 /// **A step has one time.** Like a wave, a step on several shards has the time of its fence, and until its release their keys do not
 /// expire. So times never decrease along a key's queue. If it has had to wait and nothing waits behind it, it catches up with the
 /// present when all parts have their keys. The TTLs that it sets count from then in any case (`RequestTime`).
-final class Step: @unchecked Sendable {
+package final class Step: @unchecked Sendable {
     /// A client, the place of the reply among its others, and its dialect.
-    typealias Client = (socket: SocketID, ticket: UInt32, version: RESPVersion)
+    package typealias Client = (socket: SocketID, ticket: UInt32, version: RESPVersion)
 
     let work: Work
     /// The arguments that `Part.keyIndices` point into. A copy, since the receive buffer goes back to the ring at once.
@@ -124,7 +124,7 @@ final class Step: @unchecked Sendable {
     /// The error of a step whose outcome is `busy`.
     var busyError: String? { stage.outcome == .busy ? parts.lazy.compactMap(\.error).first : nil }
 
-    func part(of core: CoreID) -> Part {
+    package func part(of core: CoreID) -> Part {
         for index in 0..<firstCores.scalarCount where firstCores[index] == core.rawValue {
             return parts[index]
         }

@@ -94,13 +94,13 @@ final class Planning {
 /// Keys that are held for a transaction or for scripts. Other cores read only `transaction`.
 ///
 /// Scripts and transactions that run in one exclusive step each have their own, with the same `step`.
-final class Hold {
+package final class Hold {
     /// Nil for scripts outside MULTI.
     let transaction: Transaction?
     /// The shards that are held whole, if it `runsScripts`.
     let shards: ShardSet
     /// Nil once the keys are let go.
-    var step: Step?
+    package var step: Step?
     /// The time that all commands see.
     var time = RequestTime()
     /// A script that begins when the shards are held.

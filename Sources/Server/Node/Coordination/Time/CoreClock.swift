@@ -4,7 +4,7 @@ import Keyspace
 ///
 /// `present` is what the wall clock said last, and nothing but `read` changes it. `now` is the time at which requests see deadlines. It
 /// is the present, except while a wave with an earlier time has yet to run here, or while it is stopped.
-struct CoreClock {
+package struct CoreClock {
     /// What `resume` needs to go on.
     struct Stopped {
         fileprivate let time: RequestTime
@@ -23,7 +23,7 @@ struct CoreClock {
 
     /// The time of a request that runs at once.
     private(set) var time = RequestTime()
-    private(set) var present = UnixMillis(rawValue: 0)
+    package private(set) var present = UnixMillis(rawValue: 0)
     /// The processor's counter when the present millisecond ends.
     private(set) var endCycles: UInt64 = 0
     /// Before this count there is nothing to `read` and nothing to `advance`.

@@ -12,9 +12,9 @@ import Wire
 /// Where each command has one owner or divides by key, every shard gets its shares in one message, and executes them at once
 /// (`execDivided`). Otherwise a step holds all keys of the commands and those that are watched (`Hold`), and the connection executes the
 /// commands like any others, except that they pass their own locks.
-final class Transaction: @unchecked Sendable {
+package final class Transaction: @unchecked Sendable {
     /// What becomes of the connection afterwards.
-    enum Ending: Comparable {
+    package enum Ending: Comparable {
         case stays
         case closesAfterReply
         /// Its client has gone.
@@ -61,7 +61,7 @@ final class Transaction: @unchecked Sendable {
     var watched = WatchList()
 
     /// How many of the commands the connection has executed.
-    var executed = 0
+    package var executed = 0
     /// An empty place among the client's replies, while it waits for its keys.
     var ticket: UInt32?
 

@@ -6,13 +6,13 @@ import Reactor
 import Wire
 
 /// All that one client watches. Lives on the client's core; other cores read it once the client has said EXEC.
-struct WatchList: Sendable {
+package struct WatchList: Sendable {
     /// One watched key.
-    struct Key: Equatable, Sendable {
+    package struct Key: Equatable, Sendable {
         let watch: Watch
         let position: Int
 
-        static func == (one: Key, other: Key) -> Bool {
+        package static func == (one: Key, other: Key) -> Bool {
             one.watch === other.watch && one.position == other.position
         }
     }
@@ -22,7 +22,7 @@ struct WatchList: Sendable {
 
     private(set) var watches: [Watch] = []
     /// How many keys there are.
-    private(set) var count = 0
+    package private(set) var count = 0
     /// Memory that they take on all cores, about.
     private(set) var bytes = 0
     /// Where a key is, by its hash and database. Of two keys that collide, only the later one is listed.
@@ -32,7 +32,7 @@ struct WatchList: Sendable {
 
     var isEmpty: Bool { count == 0 }
 
-    var keys: [Key] {
+    package var keys: [Key] {
         watches.flatMap { watch in watch.keys.indices.map { Key(watch: watch, position: $0) } }
     }
 

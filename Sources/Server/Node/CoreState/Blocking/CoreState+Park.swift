@@ -206,7 +206,7 @@ extension CoreState {
 }
 
 extension CoreState {
-    mutating func unblockClient(_ client: Int64, _ ending: Waiter.Ending) -> Bool {
+    package mutating func unblockClient(_ client: Int64, _ ending: Waiter.Ending) -> Bool {
         for index in clients.connections.indices
         where clients.connections[index].id == client && clients.connections[index].waitsOpenEnded {
             return cancelWait(of: index, ending)

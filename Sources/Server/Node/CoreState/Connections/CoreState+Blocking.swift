@@ -4,7 +4,7 @@ import Reactor
 extension CoreState {
     /// Later requests of the connection wait in its carry buffer.
     /// A later call replaces the reason.
-    mutating func block(_ index: ConnectionIndex, for reason: WaitReason) {
+    package mutating func block(_ index: ConnectionIndex, for reason: WaitReason) {
         clients.connections[index].flags.formUnion([.blocked, .stepping])
         clients.connections[index].wait = reason
         guard reason.isOpenEnded else { return }
@@ -35,7 +35,7 @@ extension CoreState {
     }
 
     /// The request at hand, and all behind it, wait until everything asked before has been answered.
-    mutating func stopUntilAnswered(_ index: ConnectionIndex) -> Progress {
+    package mutating func stopUntilAnswered(_ index: ConnectionIndex) -> Progress {
         block(index, for: .earlierReplies)
         clients.resumeWhenAnswered.append(clients.connections[index].socket)
         return .stopBefore

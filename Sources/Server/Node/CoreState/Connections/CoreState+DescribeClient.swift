@@ -15,12 +15,12 @@ extension CoreState {
 
 
     /// The connection's line of CLIENT LIST, without its line feed.
-    func clientDescription(_ index: ConnectionIndex) -> String { info(of: index).description }
+    package func clientDescription(_ index: ConnectionIndex) -> String { info(of: index).description }
 
 
 
 
-    func info(of index: ConnectionIndex) -> ClientInfo {
+    package func info(of index: ConnectionIndex) -> ClientInfo {
         let (flags, socket, identity) = (
             clients.connections[index].flags, clients.connections[index].socket, clients.connections[index].identity
         )

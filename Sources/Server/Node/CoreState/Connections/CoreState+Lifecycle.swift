@@ -36,7 +36,7 @@ extension CoreState {
     // MARK: Opening
 
     /// Makes the slot of `socket` a new connection.
-    mutating func open(_ socket: SocketID, descriptor: Int32, through listener: ListenerIndex) {
+    package mutating func open(_ socket: SocketID, descriptor: Int32, through listener: ListenerIndex) {
         let index = socket.index
         clients.connections.makePlace(index)
         clients.connections[index] = Connection(
@@ -104,7 +104,7 @@ extension CoreState {
         return true
     }
 
-    mutating func leaveReserve(_ index: ConnectionIndex) {
+    package mutating func leaveReserve(_ index: ConnectionIndex) {
         if clients.connections[index].flags.remove(.inReserve) != nil {
             admin.reserve.remove(clients.connections[index].socket)
         }
@@ -204,7 +204,7 @@ extension CoreState {
 
     /// Closes at the end of this turn, whatever is still to be said.
     @inline(never)
-    mutating func requestClose(_ socket: SocketID) {
+    package mutating func requestClose(_ socket: SocketID) {
         guard clients.isCurrent(socket), !clients.connections[socket.index].flags.contains(.closing) else { return }
         if clients.isPrimaryLink(socket.index) { return withReplication { $0.dropPrimaryLink(&$1) } }
         // All of a transaction, or nothing; but nobody hears of it any more.
@@ -225,7 +225,7 @@ extension CoreState {
 
     /// The ring is done with the socket: the slot is free.
     @inline(never)
-    mutating func closed(_ socket: SocketID) {
+    package mutating func closed(_ socket: SocketID) {
         let index = socket.index
         guard clients.isCurrent(socket) else { return }
         if clients.connections[index].flags.contains(.monitor) { forgetMonitor(socket) }

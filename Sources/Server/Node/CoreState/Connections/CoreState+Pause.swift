@@ -15,7 +15,7 @@ extension CoreState {
     }
 
     /// Writes wait, or need not wait any longer, for the disk.
-    mutating func followCongestion() {
+    package mutating func followCongestion() {
         let isCongested = base.node.persistence.coresCongested.load(ordering: .relaxed) > 0 || own.isAOFWriterBehind(base)
         guard isCongested != pause.isCongested else { return }
         pause.isCongested = isCongested
@@ -41,7 +41,7 @@ extension CoreState {
         return .stopBefore
     }
 
-    func isChangingNode(_ index: ConnectionIndex) -> Bool {
+    package func isChangingNode(_ index: ConnectionIndex) -> Bool {
         control.change.running.map { $0.transaction === clients.connections[index].transaction } ?? false
     }
 

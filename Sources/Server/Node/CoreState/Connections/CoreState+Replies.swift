@@ -27,7 +27,7 @@ extension CoreState {
 
     /// A reply of another core has come for the place `ticket` of a connection.
     @inline(__always)
-    mutating func fulfil(_ socket: SocketID, ticket: UInt32, with reply: RawSpan) {
+    package mutating func fulfil(_ socket: SocketID, ticket: UInt32, with reply: RawSpan) {
         // Whoever is being closed for the output it does not read gets no more of it.
         guard clients.isCurrent(socket) else { return }
         if clients.connections[socket.index].flags.contains(.tracking) {

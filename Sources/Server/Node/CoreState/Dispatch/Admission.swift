@@ -9,7 +9,7 @@ import Wire
 
 extension CoreState {
     /// The one place that decides whether work may run. Its callers differ only in what they demand and how they report the answer.
-    mutating func admit(_ demand: Demand) -> Admission {
+    package mutating func admit(_ demand: Demand) -> Admission {
         if let obstacle = base.conditions.obstacle(to: demand.flags) {
             return error(for: obstacle).map { .refused($0) } ?? .later()
         }
@@ -49,7 +49,7 @@ extension CoreState {
 
 
     /// The demand of work with these flags, which a passive region refuses if it writes.
-    func demand(_ flags: CommandFlags, pausesAs: CommandFlags? = nil) -> Demand {
+    package func demand(_ flags: CommandFlags, pausesAs: CommandFlags? = nil) -> Demand {
         Demand(flags: flags, refusal: flags.contains(.write) ? regions.writeRefusal : nil, pausesAs: pausesAs)
     }
 

@@ -11,7 +11,7 @@ import Wire
 extension CoreState {
     /// Works off what the primary has sent. Called after a turn's commands, and again with the background work.
     @inline(never)
-    mutating func advancePrimaryLink() {
+    package mutating func advancePrimaryLink() {
         guard replication.hasLink else { return }
         var outcome: ApplyOutcome?
         if let applier = replication.busyApplier { outcome = takeOutcome(ofApplier: applier.index) }
@@ -33,7 +33,7 @@ extension CoreState {
     }
 
     /// Runs commands of a plain stream like a client's pipeline.
-    mutating func apply(_ commands: [Range<Int>], of input: borrowing ByteBuffer, _ index: ConnectionIndex) {
+    package mutating func apply(_ commands: [Range<Int>], of input: borrowing ByteBuffer, _ index: ConnectionIndex) {
         for range in commands { clients.carry(input.bytes.extracting(range), for: index) }
         clients.goOn(index)
     }
@@ -50,7 +50,7 @@ extension CoreState {
     // MARK: Frames
 
     /// Executes this core's records of a round straight from their frames.
-    mutating func apply(_ round: ApplyRound, _ index: ConnectionIndex) {
+    package mutating func apply(_ round: ApplyRound, _ index: ConnectionIndex) {
         if round.isAtomic, canApplyAsStep(round) { return beginStep(for: round, index) }
         // What cannot be executed at once, and everything behind it, runs like a client's pipeline.
         var queuedDatabase = round.isSerial || round.isAtomic ? clients.connections[index].database.number : nil

@@ -28,7 +28,7 @@ extension CoreState {
         case .subcommand(_, let subcommand):
             index = StatIndex(subcommand)
             clients.connections[connection].lastCommand = index
-            progress = runSubcommand(connection, subcommand, call)
+            progress = controlPlane.runSubcommand(connection, subcommand, call, on: &self)
         case .command(let command):
             clients.connections[connection].lastCommand = index
             progress = runSessionCommand(connection, command, call)
@@ -60,7 +60,7 @@ extension CoreState {
         case .discard: discard(index)
         case .watch: return watch(index, call)
         case .unwatch: unwatch(index)
-        default: return runCommand(index, command, call)
+        default: return controlPlane.runCommand(index, command, call, on: &self)
         }
         return .goOn
     }

@@ -8,7 +8,7 @@ import Wire
 
 extension Connection.Flags {
     /// Its user may not do everything, so each request is checked.
-    static var restricted: Self { Self(.restricted) }
+    package static var restricted: Self { Self(.restricted) }
     /// The users changed while its transaction was executing; it takes the change at the end.
     static var staleUser: Self { Self(.staleUser) }
 }
@@ -23,14 +23,14 @@ extension CoreState {
     /// A transaction's changes to these count only once it has ended.
     var entryRules: NodeChange.EntryRules { control.change.rulesBefore ?? NodeChange.EntryRules(base.tuning) }
 
-    func users(for index: ConnectionIndex) -> UserTable {
+    package func users(for index: ConnectionIndex) -> UserTable {
         isChangingNode(index) ? base.tuning.access.users : entryRules.users
     }
 
     // MARK: Logging in
 
     /// For a new or reset connection: the default user, logged in if that needs no password.
-    mutating func logOut(_ index: ConnectionIndex) {
+    package mutating func logOut(_ index: ConnectionIndex) {
         let users = users(for: index)
         clients.assign(users.defaultUser, to: index)
         clients.connections[index].flags.remove(.authenticated)
@@ -85,14 +85,14 @@ extension CoreState {
 
     /// Takes the node's current users, and applies them to this core's connections.
     /// - Parameter asker: the connection that made the change, if it is one of this core's.
-    mutating func adoptUsers(asker: SocketID = .none) {
+    package mutating func adoptUsers(asker: SocketID = .none) {
         let old = base.tuning.access.users
         base.tuning.access.users = base.node.configuration.withLock { $0.users }
         applyUsers(after: old, asker: asker)
     }
 
     /// Applies the core's users to its connections, if they are newer than `old`.
-    mutating func applyUsers(after old: UserTable, asker: SocketID = .none) {
+    package mutating func applyUsers(after old: UserTable, asker: SocketID = .none) {
         guard base.tuning.access.users.version != old.version else { return }
         for index in clients.connections.indices
         where clients.connections[index].flags.contains(.open) && !clients.isPrimaryLink(index) {

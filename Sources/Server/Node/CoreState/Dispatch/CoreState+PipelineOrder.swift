@@ -114,7 +114,7 @@ extension CoreState {
 
 extension CommandID {
     /// Whether a command of the connection changes nothing that another one shows, so that it need not wait for one like it.
-    func onlyReports(_ arguments: Arguments) -> Bool {
+    package func onlyReports(_ arguments: Arguments) -> Bool {
         guard isContainer, let subcommand = CommandTable.namedSubcommand(of: self, arguments) else {
             return self == .info || self == .role
         }

@@ -9,7 +9,7 @@ import Wire
 
 // Decides on the connection's core whether a request is served here: MOVED, ASK, TRYAGAIN, CROSSSLOT, CLUSTERDOWN.
 extension CoreState {
-    mutating func refreshRoutes() {
+    package mutating func refreshRoutes() {
         guard let change = cluster.refreshRoutes(on: &own.shard) else { return }
         pubsub.noteNewRoutes()
         if let source = change.formerSource { requestClose(source) }
@@ -127,7 +127,7 @@ extension CoreState {
     }
 
     /// In a slot that is migrating or importing, MIGRATE runs here whether or not the keys exist.
-    mutating func checkSlot(
+    package mutating func checkSlot(
         _ connection: ConnectionIndex, ofMigrating keys: Range<Int>, _ arguments: Arguments
     )
         -> Progress?

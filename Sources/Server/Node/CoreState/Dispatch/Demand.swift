@@ -3,7 +3,7 @@ import Hooks
 import Reactor
 
 /// What a command, a transaction, a script or a woken client asks of the node.
-struct Demand {
+package struct Demand {
     /// They decide which of the node's states refuse it.
     var flags: CommandFlags
     /// A refusal that those states do not express, such as a passive region's. It counts after them.
@@ -37,7 +37,7 @@ struct Demand {
 }
 
 /// Whether work may run now.
-enum Admission {
+package enum Admission {
     case admitted
     case refused(String)
     /// It waits for the end of a pause.

@@ -24,7 +24,7 @@ extension CoreState {
     /// - Parameters:
     ///   - isCut: the file ends here, so it needs all that is reserved.
     ///   - isLast: the node stops.
-    mutating func readJournalForAOF(isCut: Bool = false, isLast: Bool = false) {
+    package mutating func readJournalForAOF(isCut: Bool = false, isLast: Bool = false) {
         own.publishEffects(base)
         aof.takeWriterBack()
         guard aof.readsJournal else { return }
@@ -40,7 +40,7 @@ extension CoreState {
             upTo: tip.position, position: position, keyCountAtStop: isLast ? publishedKeyCount : nil, at: base.now)
     }
 
-    mutating func closeAOFCursor(isLast: Bool) {
+    package mutating func closeAOFCursor(isLast: Bool) {
         readJournalForAOF(isCut: true, isLast: isLast)
         aof.closeCursor()
     }
@@ -49,7 +49,7 @@ extension CoreState {
 
     mutating func applyAOFSettings() {
         aof.apply(base.tuning.log, latencyCyclesMin: base.tuning.latencyCycles)
-        performAOFActions()
+        controlPlane.performAOFActions(on: &self)
     }
 
 
@@ -66,7 +66,7 @@ extension CoreState {
     /// False if the client is not in WAITAOF.
     mutating func cutAOFWaitShort(of client: ClientID) -> Bool {
         guard aof.cutWaitShort(of: client) else { return false }
-        performAOFActions()
+        controlPlane.performAOFActions(on: &self)
         return true
     }
 
@@ -87,13 +87,13 @@ extension CoreState {
         let loadJob = base.node.persistence.load.withLock { $0 }
         if let loadJob { beginLoading(loadJob) }
         if !aof.beginStart(), loadJob?.mayResumeStream(on: base.node.disk) == true { own.shard.isReplaying = true }
-        performAOFActions()
+        controlPlane.performAOFActions(on: &self)
         if base.id == .first, loadJob == nil { continueStart() }
     }
 
     /// The snapshot that the node starts from has been loaded, or there is none. On the first core.
-    mutating func continueStart() {
+    package mutating func continueStart() {
         aof.snapshotLoaded(stripeWidth: base.stripeWidth, databaseCount: base.tuning.databases)
-        performAOFActions()
+        controlPlane.performAOFActions(on: &self)
     }
 }

@@ -2,7 +2,7 @@ import Hooks
 
 extension CoreState {
     /// Takes the place of a reply that a feature writes later, and blocks the client until then. The command returns `.stopAfter`.
-    mutating func deferReply(_ index: ConnectionIndex) -> PendingReply {
+    package mutating func deferReply(_ index: ConnectionIndex) -> PendingReply {
         block(index, for: .deferredReply)
         return PendingReply(
             client: clients.connections[index].socket, ticket: clients.awaitPlace(index),
@@ -11,7 +11,7 @@ extension CoreState {
 
     /// Carries out a feature's action, or returns the request that only the feature's adapter understands.
     /// - Parameter deliver: hands a message to the feature on the core where it has arrived.
-    mutating func perform<Message, Request>(
+    package mutating func perform<Message, Request>(
         _ action: Action<Message, Request>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
     ) -> Request? {
         switch action {

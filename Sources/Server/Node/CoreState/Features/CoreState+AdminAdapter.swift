@@ -37,7 +37,7 @@ extension CoreState {
 
 
     /// Blocks the core's thread for DEBUG SLEEP.
-    mutating func standStill() {
+    package mutating func standStill() {
         let micros = base.slice.standstillMicros
         base.slice.standstillMicros = 0
         // usleep may refuse a second or more.

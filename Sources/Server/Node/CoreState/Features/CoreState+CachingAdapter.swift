@@ -56,13 +56,13 @@ extension CoreState {
         if isCachingInUse { base.active.insert(.caching) }
     }
 
-    mutating func tuneCaching() {
+    package mutating func tuneCaching() {
         own.shard.observation.leases.refusal = regions.writeRefusal
         caching.apply(base.tuning.caching, maxMemory: replication.configuredMaxMemory, on: &own.shard, at: base.now)
     }
 
     /// The connection is closed or reset.
-    mutating func endCaching(_ index: ConnectionIndex, isClosed: Bool = false) {
+    package mutating func endCaching(_ index: ConnectionIndex, isClosed: Bool = false) {
         if clients.connections[index].flags.contains(.tracking) { setTracking(nil, target: nil, of: index) }
         dropInvalidations(of: index)
         caching.endReadWaits(of: clients.connections[index].socket, isClosed: isClosed)
@@ -383,7 +383,7 @@ extension Connection.Flags {
     /// `CoreCaching.readWaits` has reads of it, and its output is sent only as far as the first.
     static var hasWaitingReads: Self { Self(.hasWaitingReads) }
     /// `HELLO STAMPEDE`: a proxy, which does the waiting itself.
-    static var takesMissReports: Self { Self(.takesMissReports) }
+    package static var takesMissReports: Self { Self(.takesMissReports) }
 }
 
 extension LeaseWaiter {

@@ -34,7 +34,7 @@ extension CoreState {
     /// On core 0.
     mutating func acknowledgeMessages(batch: UInt64, of origin: CoreID) {
         cluster.acknowledgeMessages(batch: batch, of: origin)
-        performClusterActions()
+        controlPlane.performClusterActions(on: &self)
     }
 
 
@@ -61,7 +61,7 @@ extension CoreState {
             nameWaitingCommand(StatIndex(command), call)
             clients.connections[index].lastCommand = StatIndex(command)
             if !monitors.isEmpty { showMonitors(index, command, arguments) }
-            performClusterActions()
+            controlPlane.performClusterActions(on: &self)
             return .stopAfter
         }
     }
@@ -71,7 +71,7 @@ extension CoreState {
 
 
     /// The connection's other requests wait until the first core answers. The command is counted then.
-    mutating func awaitClusterReply(_ index: ConnectionIndex, isReport: Bool = false)
+    package mutating func awaitClusterReply(_ index: ConnectionIndex, isReport: Bool = false)
         -> PendingClusterReply
     {
         PendingClusterReply(
@@ -81,7 +81,7 @@ extension CoreState {
 
     // MARK: Actions
 
-    var clusterInputs: ClusterInputs {
+    package var clusterInputs: ClusterInputs {
         var inputs = ClusterInputs(at: base.moment)
         guard cluster.runsBus else { return inputs }
         let progress = replication.progress(at: base.instant)
@@ -107,5 +107,5 @@ extension CoreState {
 }
 
 extension NodeContext {
-    var ownsSlots: Bool { cluster?.ownsSlots.load(ordering: .relaxed) == true }
+    package var ownsSlots: Bool { cluster?.ownsSlots.load(ordering: .relaxed) == true }
 }

@@ -24,7 +24,7 @@ extension CoreState {
     ///   - isCopy: the data has fitted on another node, so it waits.
     ///   - bytesToFit: the write runs only if so many more bytes are below `maxmemory`. Nothing is evicted for them.
     @inline(never)
-    mutating func makeRoom(
+    package mutating func makeRoom(
         for bytes: Int, in scope: KeyScope = .all, isCopy: Bool = false, bytesToFit: Int = 0,
         marks: inout WaitingWrites.Marks
     ) -> Room {

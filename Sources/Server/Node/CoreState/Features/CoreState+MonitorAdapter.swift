@@ -5,7 +5,7 @@ import Keyspace
 import Wire
 
 extension CoreState {
-    mutating func forgetMonitor(_ client: ClientID) {
+    package mutating func forgetMonitor(_ client: ClientID) {
         monitors.clientClosed(client)
         performMonitorActions()
     }

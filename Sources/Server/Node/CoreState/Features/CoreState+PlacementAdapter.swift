@@ -19,7 +19,7 @@ extension Connection.Flags {
     /// `CorePlacement` is asked about it when it receives.
     static var mayMigrate: Self { Self(.mayMigrate) }
     /// A feature remembers it by its place on this core.
-    static var staysOnCore: Self { Self(.staysOnCore) }
+    package static var staysOnCore: Self { Self(.staysOnCore) }
     /// What no state outside the connection goes with. Any other flag keeps it on its core.
     fileprivate static var portable: Self {
         [

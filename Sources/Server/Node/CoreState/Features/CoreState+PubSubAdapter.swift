@@ -12,11 +12,11 @@ extension CoreState {
 
 
     /// The connection is closed or reset.
-    mutating func endSubscriptions(of index: ConnectionIndex) {
+    package mutating func endSubscriptions(of index: ConnectionIndex) {
         if clients.connections[index].flags.remove(.subscribed) != nil { pubsub.endSubscriptions(of: index) }
     }
 
-    mutating func updateSubscribedFlag(_ index: ConnectionIndex) {
+    package mutating func updateSubscribedFlag(_ index: ConnectionIndex) {
         clients.connections[index].flags.remove(.subscribed)
         if pubsub.isSubscriber(index) { clients.connections[index].flags.insert(.subscribed) }
     }
@@ -98,7 +98,7 @@ extension CoreState {
     }
 
     /// Delivers on all cores a message whose receivers are not counted.
-    mutating func broadcast(_ message: Publication) {
+    package mutating func broadcast(_ message: Publication) {
         _ = deliver(message)
         if !pubsub.forward(message) { performPubSubActions() }
     }
@@ -212,7 +212,7 @@ extension CoreState {
         performPubSubActions()
     }
 
-    mutating func receivePubSub(_ message: CorePubSub.Message) {
+    package mutating func receivePubSub(_ message: CorePubSub.Message) {
         pubsub.receive(message)
         performPubSubActions()
     }

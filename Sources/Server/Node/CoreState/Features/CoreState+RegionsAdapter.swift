@@ -5,7 +5,7 @@ import Wire
 
 extension Connection.Flags {
     /// Has passed REGION HELLO.
-    static var regionLink: Self { Self(.regionLink) }
+    package static var regionLink: Self { Self(.regionLink) }
 }
 
 // A core of a region is in use from its start, so it never leaves `active`.

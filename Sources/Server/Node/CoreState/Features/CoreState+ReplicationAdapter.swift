@@ -15,15 +15,15 @@ extension CoreState {
     // MARK: Calling the feature
 
     @discardableResult
-    mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result) -> Result {
+    package mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result) -> Result {
         setReplicationInputs()
         let result = body(&replication, &links)
-        performReplicationActions()
+        controlPlane.performReplicationActions(on: &self)
         return result
     }
 
 
-    mutating func setReplicationInputs() {
+    package mutating func setReplicationInputs() {
         var inputs = ReplicationInputs(
             moment: base.moment, conditions: base.conditions,
             pause: pause.isForGood ? .final : pause.isActive ? .temporary : .none, isStopping: base.isStopping)
@@ -47,7 +47,7 @@ extension CoreState {
         return tuned
     }
 
-    mutating func updateReplicationConditions() {
+    package mutating func updateReplicationConditions() {
         base.conditions.subtract(ReplicationState.ownConditions)
         base.conditions.formUnion(replication.conditions(at: base.instant))
         if own.shard.isReplica != replication.isReplica { own.shard.observation.leases.voidAll { _, _ in true } }
@@ -94,7 +94,7 @@ extension CoreState {
 
     /// Before a write under `sync-replicas`: holds the connection's replies. Nil if the write may go on.
     @inline(never)
-    mutating func holdReplyForReplicas(_ index: ConnectionIndex, for command: CommandID? = nil) -> Progress? {
+    package mutating func holdReplyForReplicas(_ index: ConnectionIndex, for command: CommandID? = nil) -> Progress? {
         if needsNoReplicas(index, command) { return nil }
         guard clients.connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else { return nil }
         guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }

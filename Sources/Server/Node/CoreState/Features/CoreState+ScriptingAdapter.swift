@@ -3,7 +3,7 @@ import Wire
 
 // SCRIPT and FUNCTION, and libraries in snapshots and the AOF.
 extension CoreState {
-    var functionLoader: FunctionLoader {
+    package var functionLoader: FunctionLoader {
         FunctionLoader(memoryLimit: base.tuning.scripts.memoryLimit, logger: base.logger)
     }
 

@@ -11,7 +11,7 @@ extension CoreState {
     @inline(never)
     mutating func snapshotFileEvent(_ event: Event) {
         snapshots.handle(event, at: base.moment)
-        performSnapshotActions()
+        controlPlane.performSnapshotActions(on: &self)
     }
 
     /// Before a write, while `snapshots.isWalking`.
@@ -21,7 +21,7 @@ extension CoreState {
 
     mutating func applySnapshotSettings() {
         snapshots.apply(base.tuning.snapshots)
-        performSnapshotActions()
+        controlPlane.performSnapshotActions(on: &self)
     }
 
     // MARK: For other features
@@ -32,7 +32,7 @@ extension CoreState {
 
     mutating func beginLoading(_ job: LoadJob) {
         snapshots.beginLoading(job)
-        performSnapshotActions()
+        controlPlane.performSnapshotActions(on: &self)
     }
 }
 

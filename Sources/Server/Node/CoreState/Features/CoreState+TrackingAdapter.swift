@@ -60,7 +60,7 @@ extension CoreState {
 
 
 
-    mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: ConnectionIndex)
+    package mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: ConnectionIndex)
     {
         clients.connections[index].flags.remove(.tracking)
         if options != nil { clients.connections[index].flags.insert(.tracking) }

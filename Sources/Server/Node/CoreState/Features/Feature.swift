@@ -3,7 +3,7 @@ import Hooks
 import Reactor
 
 /// What has background work in a core's loop, in the order in which it runs.
-enum Feature: UInt16, CaseIterable {
+package enum Feature: UInt16, CaseIterable {
     case keyGroups
     case memory
     case compression
@@ -32,15 +32,15 @@ enum Feature: UInt16, CaseIterable {
 
 /// The features that are in use on a core. An adapter inserts its feature whenever it has called it, and the loop removes one that is
 /// not in use after it has run. So a turn pays nothing for the others.
-struct FeatureSet {
+package struct FeatureSet {
     private var bits: UInt16 = 0
 
     /// A core begins with all, since its settings may have given any of them work.
     static var all: FeatureSet { FeatureSet(bits: (1 << UInt16(Feature.allCases.count)) - 1) }
 
     var isEmpty: Bool { bits == 0 }
-    func contains(_ feature: Feature) -> Bool { bits & 1 << feature.rawValue != 0 }
-    mutating func insert(_ feature: Feature) { bits |= 1 << feature.rawValue }
+    package func contains(_ feature: Feature) -> Bool { bits & 1 << feature.rawValue != 0 }
+    package mutating func insert(_ feature: Feature) { bits |= 1 << feature.rawValue }
     mutating func remove(_ feature: Feature) { bits &= ~(1 << feature.rawValue) }
 
     /// Its first member that runs after `feature`; its very first for nil.
@@ -76,7 +76,7 @@ extension CoreState {
     /// Those that are in use although their adapter has not said so: a bug.
     var unannouncedFeatures: [Feature] { Feature.allCases.filter { !base.active.contains($0) && isInUse($0) } }
 
-    func isInUse(_ feature: Feature) -> Bool {
+    package func isInUse(_ feature: Feature) -> Bool {
         switch feature {
         case .keyGroups: own.keyGroups.isInUse
         case .memory: own.isMemoryInUse
@@ -102,7 +102,7 @@ extension CoreState {
         case .diskWaits: endDiskWaits()
         case .blocking: lookAfterWaiters()
         case .caching: runCachingFeature()
-        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: runFeature(feature)
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: controlPlane.runFeature(feature, on: &self)
         }
     }
 
@@ -114,7 +114,7 @@ extension CoreState {
         case .diskWaits: base.instant.advanced(byMillis: 1)
         case .blocking: waitersDeadline
         case .caching: cachingFeatureDeadline()
-        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: featureDeadline(feature)
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: controlPlane.featureDeadline(feature, on: &self)
         }
     }
 }

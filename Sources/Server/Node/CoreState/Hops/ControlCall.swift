@@ -30,7 +30,7 @@ final class ControlCall: @unchecked Sendable {
 }
 
 /// What a core has asked of all cores, beside the data path.
-struct ControlState {
+package struct ControlState {
     /// One question.
     struct Round {
         var answers: [(any Sendable)?]
@@ -58,19 +58,19 @@ struct ControlState {
     var roundCount: UInt64 = 0
     var clients: [UInt64: Client] = [:]
     var clientCount: UInt64 = 0
-    var change = NodeChange()
-    var reports = ReportState()
+    package var change = NodeChange()
+    package var reports = ReportState()
 }
 
 // Asking cores: one by `tell`, all by `collect`, or all at one point of the order of writes by `beginStepOnAllShards`. The other
 // functions here are made of those. None is for the data path, so closures and existentials are fine.
 extension CoreState {
-    typealias CoreTask<Answer> = @Sendable (inout CoreState) -> Answer
+    package typealias CoreTask<Answer> = @Sendable (inout CoreState) -> Answer
 
 
 
     /// Runs `body` on every core, or on those named, and then `finish` here with the answers in the order of the cores.
-    mutating func collect<Answer: Sendable>(
+    package mutating func collect<Answer: Sendable>(
         on cores: [CoreID]? = nil, for client: UInt64 = 0, _ body: @escaping CoreTask<Answer>,
         then finish: @escaping @Sendable (inout CoreState, [Answer]) -> Void
     ) {
@@ -85,7 +85,7 @@ extension CoreState {
     }
 
     /// Every core runs `prepare`, the writes that were admitted before that finish, and then all run `step` as one.
-    mutating func stepAfterPendingWrites(
+    package mutating func stepAfterPendingWrites(
         _ prepare: @escaping CoreTask<Void>, step: @escaping CoreTask<Void>, finish: @escaping CoreTask<Void>
     ) {
         if base.coreCount > 1 { return collect(prepare) { state, _ in state.stepAfterMail(step, finish: finish) } }
@@ -141,7 +141,7 @@ extension CoreState {
 
     /// Asks every core, or those named, and has `finish` write the reply from the answers.
     /// - Parameter settlesWrites: the client is answered only behind all writes that were under way between cores.
-    mutating func askAllCores<Answer: Sendable>(
+    package mutating func askAllCores<Answer: Sendable>(
         for index: ConnectionIndex, only cores: [CoreID]? = nil, settlesWrites: Bool = false,
         _ body: @escaping CoreTask<Answer>,
         finish: @escaping @Sendable (inout CoreState, [Answer], inout ReplyWriter) -> Void
@@ -166,7 +166,7 @@ extension CoreState {
     }
 
     /// Blocks a client until `answer` is called with the number that this returns.
-    mutating func awaitCores(_ index: ConnectionIndex) -> UInt64 {
+    package mutating func awaitCores(_ index: ConnectionIndex) -> UInt64 {
         let account = clients.replyAccount(index, base)
         control.clientCount += 1
         control.clients[control.clientCount] = ControlState.Client(
@@ -179,7 +179,7 @@ extension CoreState {
 
 
     /// Takes a place for a reply that `answer` gives, with the number that this returns. The caller `mayReportInPipeline`.
-    mutating func awaitReport(_ index: ConnectionIndex) -> UInt64 {
+    package mutating func awaitReport(_ index: ConnectionIndex) -> UInt64 {
         let account = clients.replyAccount(index, base)
         let pending = PendingReply(
             client: clients.connections[index].socket, ticket: clients.awaitScan(index),
@@ -192,7 +192,7 @@ extension CoreState {
 
 
     /// The reply has a writer of its own: `write` may change anything of this core, connections included.
-    mutating func answerAtOnce(
+    package mutating func answerAtOnce(
         _ index: ConnectionIndex, _ write: (inout CoreState, inout ReplyWriter) -> Void
     )
         -> Progress
@@ -205,7 +205,7 @@ extension CoreState {
         return .goOn
     }
 
-    mutating func answer(_ number: UInt64, _ write: (inout CoreState, inout ReplyWriter) -> Void) {
+    package mutating func answer(_ number: UInt64, _ write: (inout CoreState, inout ReplyWriter) -> Void) {
         guard let client = control.clients.removeValue(forKey: number) else { return }
         var reply = ReplyWriter(version: client.pending.version)
         let began = Cycles.now()

@@ -14,7 +14,7 @@ extension CoreState {
     }
 
     /// The same for a client that may have gone.
-    mutating func noteWrite(of client: SocketID) {
+    package mutating func noteWrite(of client: SocketID) {
         if own.feedsAOF, clients.isCurrent(client) { noteWrite(client.index) }
     }
 

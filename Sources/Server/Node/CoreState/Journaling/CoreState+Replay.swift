@@ -9,7 +9,7 @@ extension CoreState {
     private static var replaySliceMicros: Int64 { 2000 }
 
     /// A slice, which ends early when the shard has `ceiling` bytes.
-    mutating func continueReplay(upTo ceiling: Int) {
+    package mutating func continueReplay(upTo ceiling: Int) {
         let end = Cycles.now() &+ Cycles.ticks(micros: Self.replaySliceMicros)
         while let (replay, batch) = aof.nextBatch(until: end, at: base.instant) {
             let block = batch.block

@@ -5,7 +5,7 @@ import MemoryBudget
 // What the connections and their scripts take: it counts toward `maxmemory`, as in Redis, so that the process stays within it.
 extension CoreState {
     /// Counts the connections' memory. Looks at every connection: once a second, and when some have gone.
-    mutating func countClientBytes() {
+    package mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
         if scripting.suspended == nil, !base.clock.isStopped {
             scripting.code.limitCompiledScripts(memoryOfCore: replication.configuredMaxMemory / base.coreCount)
@@ -58,11 +58,11 @@ extension CoreState {
 
 extension Connection {
     /// Bytes of buffers for what it asks.
-    var inputCapacity: Int {
+    package var inputCapacity: Int {
         carry.residentBytes + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0)
     }
     /// Bytes of buffers for what it is answered. Lent values count too.
-    var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity + loans.byteCount }
+    package var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity + loans.byteCount }
     /// Bytes of all that it has asked and is answered, also on the way to other cores.
     var bufferBytes: Int { inputCapacity + outputCapacity + order.bytesKept }
 }

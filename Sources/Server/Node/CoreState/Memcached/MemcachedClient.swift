@@ -11,10 +11,10 @@ import Wire
 /// The protocol state of a connection to `memcached-port`. Lives on the connection's core.
 ///
 /// Input is translated as it arrives and output as it is sent. In between, the connection is a RESP client like any other.
-final class MemcachedClient {
+package final class MemcachedClient {
     var session: MemcachedSession
     /// How far the listing of keys has come that is its next request.
-    var listing: KeyListing?
+    package var listing: KeyListing?
 
     init(needsLogin: Bool) { session = MemcachedSession(needsLogin: needsLogin) }
 }

@@ -172,7 +172,7 @@ extension CoreState {
         return limit > 0 ? max(limit, OutputSize.worthChecking) : 0
     }
 
-    var scriptLimits: CoreScripts.Limits {
+    package var scriptLimits: CoreScripts.Limits {
         CoreScripts.Limits(
             interpreterBytes: base.tuning.scripts.memoryLimit, maxMemory: replication.configuredMaxMemory,
             isRunning: scripting.suspended != nil)

@@ -284,7 +284,7 @@ extension CoreState {
         if run.holder == nil, own.shard.awaited.hasWritten { serveWaiters() }
     }
 
-    mutating func deliverScriptReply(_ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool)
+    package mutating func deliverScriptReply(_ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool)
     {
         if hasWritten { noteWrite(of: caller) }
         fulfil(caller, ticket: ticket, with: reply)

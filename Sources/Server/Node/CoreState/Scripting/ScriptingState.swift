@@ -19,10 +19,10 @@ import Wire
 // Whoever runs a script holds the core's whole shard, so a core runs one at a time.
 
 /// One core's interpreters and the script that it is running.
-struct ScriptingState: ~Copyable {
+package struct ScriptingState: ~Copyable {
     /// The script client's index among the connections; nil on a core whose ring has reserved none.
     var client: ConnectionIndex?
-    var code: CoreScripts
+    package var code: CoreScripts
     /// Holds the locks of the exclusive step.
     var stepHolder: Hold?
     /// A script that goes on in a later turn.
@@ -84,7 +84,7 @@ extension Connection.Flags {
     /// Executes the commands of scripts. It has no socket.
     static var scriptClient: Self { Self(.scriptClient) }
     /// Has said `HELLO SCRIPTERRORS`.
-    static var marksScriptErrors: Self { Self(.marksScriptErrors) }
+    package static var marksScriptErrors: Self { Self(.marksScriptErrors) }
     /// EXEC's array already shows that its commands ran.
     var marksScriptError: Bool { contains(.marksScriptErrors) && !contains(.executing) }
     /// No limit on output applies to it.

@@ -9,17 +9,17 @@ import Replication
 import Synchronization
 
 /// One core's report for Admin, and those of its other features, which Admin does not know.
-final class CoreAnswer: Sendable {
-    let report: CoreReport
-    let snapshotBytes: (held: Int, peak: Int)
-    let aof: AOFReport
-    let replication: ReplicationReport
-    let caching: CachingReport
-    let compression: CompressionReport
+package final class CoreAnswer: Sendable {
+    package let report: CoreReport
+    package let snapshotBytes: (held: Int, peak: Int)
+    package let aof: AOFReport
+    package let replication: ReplicationReport
+    package let caching: CachingReport
+    package let compression: CompressionReport
     /// Nil unless asked for.
-    let keyGroups: CoreGroupReport?
+    package let keyGroups: CoreGroupReport?
 
-    init(
+    package init(
         report: CoreReport, snapshotBytes: (held: Int, peak: Int), aof: AOFReport,
         replication: ReplicationReport,
         caching: CachingReport, compression: CompressionReport, keyGroups: CoreGroupReport?
@@ -33,47 +33,49 @@ final class CoreAnswer: Sendable {
 
 /// The answer that a core leaves for others while it sleeps, so that the next INFO need not wake it. Waking a core costs several times as
 /// much as its answer, which cannot change before it wakes.
-final class SleeperReport: Sendable {
+package final class SleeperReport: Sendable {
     /// Some fields count time, such as the average TTL.
-    static var ageMillisMax: UInt64 { 100 }
+    package static var ageMillisMax: UInt64 { 100 }
 
-    let answer = Mutex<(answer: CoreAnswer, at: Instant)?>(nil)
+    package let answer = Mutex<(answer: CoreAnswer, at: Instant)?>(nil)
 }
 
 /// What a core keeps between reports. Lives on that core.
-struct ReportState {
+package struct ReportState {
     /// What takes a visit to every connection.
-    struct ClientCounts {
-        var (inputBufferMax, outputBufferMax) = (0, 0)
-        var (monitors, replicas, subscribers, paused) = (0, 0, 0, 0)
-        var watching = (clients: 0, keys: 0)
+    package struct ClientCounts {
+        package var (inputBufferMax, outputBufferMax) = (0, 0)
+        package var (monitors, replicas, subscribers, paused) = (0, 0, 0, 0)
+        package var watching = (clients: 0, keys: 0)
+
+package init() {}
     }
 
-    typealias Reader = (inout CoreState, [CoreAnswer]) -> Void
+    package typealias Reader = (inout CoreState, [CoreAnswer]) -> Void
 
     /// So many connections are counted for every report. With more, a count is reused for this long for each of them.
-    static var connectionsCountedMax: Int { 128 }
-    static var reuseNanosPerConnection: UInt64 { 20_000 }
+    package static var connectionsCountedMax: Int { 128 }
+    package static var reuseNanosPerConnection: UInt64 { 20_000 }
 
-    var clients = ClientCounts()
-    var nextClientCount = Instant.past
+    package var clients = ClientCounts()
+    package var nextClientCount = Instant.past
     /// The latest question to other cores, which further reports share until it leaves. `stamp` has the core's counts of turns and of
     /// messages sent when it was asked.
-    private(set) var question: (needs: ReportNeeds, stamp: (UInt64, UInt64))?
+    package private(set) var question: (needs: ReportNeeds, stamp: (UInt64, UInt64))?
     private var questionCount = 0
     /// Those who wait for the answers, by the question's number. Each has a place in its connection's `ReplyOrder`.
     private var readers: [Int: [Reader]] = [:]
     /// Another core has asked in this turn, so this one leaves a `SleeperReport`.
-    var wasAsked = false
+    package var wasAsked = false
 
-    mutating func open(needs: ReportNeeds, stamp: (UInt64, UInt64)) -> Int {
+    package mutating func open(needs: ReportNeeds, stamp: (UInt64, UInt64)) -> Int {
         (question, questionCount) = ((needs, stamp), questionCount + 1)
         return questionCount
     }
 
-    mutating func addReader(_ reader: @escaping Reader) { readers[questionCount, default: []].append(reader) }
+    package mutating func addReader(_ reader: @escaping Reader) { readers[questionCount, default: []].append(reader) }
 
-    mutating func close(_ number: Int) -> [Reader] {
+    package mutating func close(_ number: Int) -> [Reader] {
         if number == questionCount { question = nil }
         return readers.removeValue(forKey: number) ?? []
     }
@@ -93,7 +95,7 @@ extension Core where Ring: ~Copyable {
         guard deadline != .past, state.base.office.isEmpty, !followsJournal, !state.writesAOF else {
             return ring.turn(until: deadline, into: &events)
         }
-        let (answer, instant) = (state.coreAnswer(needs: .allCores), state.base.instant)
+        let (answer, instant) = (state.controlPlane.coreAnswer(needs: .allCores, on: &state), state.base.instant)
         shown.answer.withLock { $0 = (answer, instant) }
         ring.turn(until: deadline, into: &events)
         shown.answer.withLock { $0 = nil }

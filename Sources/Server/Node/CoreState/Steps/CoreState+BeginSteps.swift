@@ -1,10 +1,11 @@
+import Migration
 import Buffers
 import Commands
 import Hooks
 
 /// Something done to shards at one point of the order of all writes.
-final class StepTask: Sendable {
-    typealias Body = CoreState.CoreTask<Void>
+package final class StepTask: Sendable {
+    package typealias Body = CoreState.CoreTask<Void>
 
     /// On each core.
     let body: Body
@@ -13,7 +14,7 @@ final class StepTask: Sendable {
     /// On the origin, when all have done it.
     let finish: Body
 
-    init(_ body: @escaping Body, whileHeld: @escaping Body = { _ in }, finish: @escaping Body) {
+    package init(_ body: @escaping Body, whileHeld: @escaping Body = { _ in }, finish: @escaping Body) {
         (self.body, self.whileHeld, self.finish) = (body, whileHeld, finish)
     }
 
@@ -118,7 +119,7 @@ extension CoreState {
     ///   - mayStartJournal: the body may give the journal its first consumer. All cores hear of that before the step begins, since a
     ///     write across cores that is ordered behind it has to leave its origin in a `LockingWave`.
     @discardableResult
-    mutating func beginStepOnAllShards(
+    package mutating func beginStepOnAllShards(
         keepsShards: Bool = false, mayStartJournal: Bool = false, _ body: @escaping StepTask.Body,
         whileHeld: @escaping StepTask.Body = { _ in },
         finish: @escaping StepTask.Body
@@ -152,7 +153,7 @@ extension CoreState {
     }
 
     /// Sends a step on its way, behind all that this core has begun.
-    mutating func launch(_ step: Step, isDirect: Bool = false) {
+    package mutating func launch(_ step: Step, isDirect: Bool = false) {
         launchOpenSteps()
         send(step, isDirect: isDirect)
     }
@@ -175,4 +176,13 @@ extension CoreState {
         if base.hasFenceTime(step) { base.office.hasTimedWave = true }
         for part in step.parts { base.outbox.postInOrder(.step(.run(.first), step), to: part.core) }
     }
+
+/// A step that keeps some keys locked after its task, until it is let go.
+package func makeStep(_ task: StepTask, locking keys: KeySelection) -> Step {
+        let parts = keys.byCore.indices.filter { !keys.byCore[$0].isEmpty }.map {
+            Part(core: CoreID($0), keyIndices: keys.byCore[$0])
+        }
+        return Step(
+            .task(task, keepsKeys: true), of: keys.request, parts: parts, isWrite: false, origin: base.id, at: base.now)
+}
 }

@@ -64,7 +64,7 @@ extension CoreState {
 
     /// Ends a step that holds its keys until then.
     /// - Parameter isOnlyHere: it has only this core's shard, which is free when this returns.
-    mutating func letGo(of step: Step, isOnlyHere: Bool = false) {
+    package mutating func letGo(of step: Step, isOnlyHere: Bool = false) {
         let next = step.handle(.letGo, on: base.id)
         if isOnlyHere, next == .release { release(step) } else { follow(next, of: step) }
     }

@@ -27,7 +27,7 @@ extension CoreState {
     }
 
     /// What was queued, and what is watched.
-    mutating func forgetTransaction(_ index: ConnectionIndex) {
+    package mutating func forgetTransaction(_ index: ConnectionIndex) {
         guard let transaction = clients.connections[index].transaction else { return }
         // Not that of one whose keys are held: those who hold them have looked.
         if clients.connections[index].hold == nil {

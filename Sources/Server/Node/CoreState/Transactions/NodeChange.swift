@@ -11,10 +11,10 @@ import Reactor
 /// 2. EXEC is admitted again, and runs. Each of its commands reaches all cores before the next begins.
 /// 3. The first core waits until the node has the role that it was given.
 /// 4. Every core lets its clients go on.
-struct NodeChange {
+package struct NodeChange {
     /// Who may connect, and as whom.
-    struct EntryRules {
-        let users: UserTable
+    package struct EntryRules {
+        package let users: UserTable
         let isProtected: Bool
         let maxClients: Int
 
@@ -24,14 +24,14 @@ struct NodeChange {
     }
 
     /// A configuration or ACL file that takes longer lets the other clients go on.
-    static let fileWaitMillisMax: UInt64 = 1000
+    package static let fileWaitMillisMax: UInt64 = 1000
 
     /// What holds for other connections until the change is complete. On every core.
-    var rulesBefore: EntryRules?
+    package var rulesBefore: EntryRules?
     /// On the core of the transaction's client, during step 2.
-    var running: (client: SocketID, transaction: Transaction)?
+    package var running: (client: SocketID, transaction: Transaction)?
     /// The count of executed commands while the transaction waits for a file, and the end of its time for that.
-    var fileWait: (executed: Int, deadline: Instant)?
+    package var fileWait: (executed: Int, deadline: Instant)?
     /// On the first core, during step 3.
-    var awaitsRole = false
+    package var awaitsRole = false
 }

@@ -73,7 +73,7 @@ extension CoreState {
     }
 
     /// Makes a wave of one command that divides by key or by shard.
-    mutating func makeStep(
+    package mutating func makeStep(
         dividing call: borrowing Call, _ profile: CommandProfile, for client: Step.Client,
         account: OutputAccount?
     ) -> Step {

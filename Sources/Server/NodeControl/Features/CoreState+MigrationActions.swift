@@ -1,3 +1,4 @@
+import Node
 import ClusterProtocol
 import Commands
 import Hooks
@@ -117,10 +118,6 @@ extension CoreState {
         } finish: {
             $0.receive(migration: .locked(transfer: keys.transfer))
         }
-        let parts = keys.byCore.indices.filter { !keys.byCore[$0].isEmpty }.map {
-            Part(core: CoreID($0), keyIndices: keys.byCore[$0])
-        }
-        return Step(
-            .task(task, keepsKeys: true), of: keys.request, parts: parts, isWrite: false, origin: base.id, at: base.now)
+return makeStep(task, locking: keys)
     }
 }

@@ -1,3 +1,4 @@
+import Node
 import Commands
 import Durability
 import Hooks

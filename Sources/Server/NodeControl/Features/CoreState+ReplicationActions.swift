@@ -1,3 +1,4 @@
+import Node
 import Admin
 import Commands
 import Hooks
@@ -49,7 +50,7 @@ extension CoreState {
             configured.maxMemory = replication.configuredMaxMemory
             take(configured)
         case .setJournaling(let isOn): own.setJournalsForReplicas(isOn, &base)
-        case .repeatFieldTTLs: (own.effects.repeatsFieldTTLs, own.journaling.spare.repeatsFieldTTLs) = (true, true)
+        case .repeatFieldTTLs: own.repeatFieldTTLs()
         case .setFailoverPause(let isOn): setFailoverPause(isOn)
         case .publishKeyCount: base.panel.keys.store(own.shard.keyCount, ordering: .relaxed)
         case .recordPrimary(let value): base.node.configuration.withLock { $0.assume("replicaof", value) }

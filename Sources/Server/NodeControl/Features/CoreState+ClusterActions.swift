@@ -1,3 +1,4 @@
+import Node
 import Cluster
 import Commands
 import Hooks

@@ -1,3 +1,4 @@
+import Node
 import Hooks
 import Wire
 

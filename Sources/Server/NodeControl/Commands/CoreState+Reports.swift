@@ -1,3 +1,4 @@
+import Node
 import Admin
 import Caching
 import Commands
@@ -174,7 +175,7 @@ extension CoreState {
 
     /// The inbox comes first: a core that has emptied it has withdrawn its report before.
     private func sleeperAnswer(of core: CoreID) -> CoreAnswer? {
-        guard core != base.id, !base.outbox.hasMail(for: core), !base.office.hasMail(for: core),
+        guard core != base.id, !base.hasMail(for: core),
             let (answer, time) = base.node.sleeperReports[core.index].answer.withLock({ $0 }),
             base.instant < time.advanced(byMillis: SleeperReport.ageMillisMax)
         else { return nil }

@@ -1,3 +1,4 @@
+import Node
 import Commands
 import Hooks
 import Reactor
@@ -27,7 +28,7 @@ extension CoreState {
         regions.purgeTombstones(
             on: &own.shard, effects: &own.effects, facts, olderThanMillis: base.tuning.region.tombstoneMillis,
             memory: memory
-        ) { !own.locks.isIdle && own.locks.isLocked(.init(hash: $0.rawValue)) }
+        ) { own.locks.isLocked(hash: $0.rawValue) }
     }
 
     mutating func followOwnSlots() {
@@ -85,7 +86,7 @@ extension CoreState {
             regionShardFacts, replication.isReplica || base.conditions.contains(.loading)
         )
         let part = regions.readExport(job, on: &own.shard, facts, isBeingReplaced: isBeingReplaced) {
-            !own.locks.isIdle && own.locks.isLocked(.init(hash: $0.rawValue))
+            own.locks.isLocked(hash: $0.rawValue)
         }
         own.publishEffects(base)
         regions.finishExport(part)

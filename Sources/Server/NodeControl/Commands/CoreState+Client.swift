@@ -1,3 +1,4 @@
+import Node
 import Admin
 import CacheTables
 import Commands

@@ -1,3 +1,4 @@
+import Node
 import Access
 import Admin
 import Commands

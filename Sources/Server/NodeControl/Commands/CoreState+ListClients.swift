@@ -1,3 +1,4 @@
+import Node
 import Admin
 import Commands
 import Hooks
