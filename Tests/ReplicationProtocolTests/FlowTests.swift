@@ -93,13 +93,13 @@ struct FlowSimulationTests {
         return history
     }
 
-    /// The cores of a round run in any order.
-    private func apply(_ round: ApplyRound, to history: inout History, coreCount: Int, _ dice: inout Dice) {
-        #expect(!round.isSerial || round.cores.count == 1)
-        for core in round.cores.sorted().shuffled(using: &dice) {
+    /// The cores of a phase run in any order.
+    private func apply(_ phase: ApplyPhase, to history: inout History, coreCount: Int, _ dice: inout Dice) {
+        #expect(!phase.isSerial || phase.cores.count == 1)
+        for core in phase.cores.sorted().shuffled(using: &dice) {
             var isInBlock = false
-            for part in round.parts {
-                for number in round.records(of: part, on: core) {
+            for part in phase.parts {
+                for number in phase.records(of: part, on: core) {
                     let record = part.frame.records[number]
                     let words = part.frame.arguments[record.arguments].map {
                         let start = record.bytes.lowerBound + Int($0.offset)
@@ -107,18 +107,18 @@ struct FlowSimulationTests {
                             decoding: part.frame.bytes[start..<start + Int($0.length)], as: UTF8.self)
                     }
                     if words.count == 1 {
-                        #expect(round.isSerial && words[0] == (isInBlock ? "EXEC" : "MULTI"))
+                        #expect(phase.isSerial && words[0] == (isInBlock ? "EXEC" : "MULTI"))
                         isInBlock.toggle()
                         continue
                     }
                     let own = words.dropFirst(2).filter {
-                        round.isSerial || (Int($0) ?? 0) % coreCount == core
+                        phase.isSerial || (Int($0) ?? 0) % coreCount == core
                     }
                     #expect(
-                        round.isAtomic || words[1].last?.isLetter == isInBlock,
+                        phase.isAtomic || words[1].last?.isLetter == isInBlock,
                         "a command has left or entered a block")
                     #expect(
-                        own.count == words.count - 2 || !own.isEmpty && round.isAtomic && words[0] == "EACH")
+                        own.count == words.count - 2 || !own.isEmpty && phase.isAtomic && words[0] == "EACH")
                     history.apply(words.prefix(2) + own, in: record.database ?? part.database)
                 }
             }
@@ -161,7 +161,7 @@ struct FlowSimulationTests {
                 wires[flow].removeFirst(piece.count)
                 for frame in try receivers[flow].receive(piece) { try merger.add(frame) }
                 while let batch = merger.nextBatch(bytesMax: 3000, isOrdered: deliveries % 7 == 0) {
-                    for round in batch.rounds { apply(round, to: &applied, coreCount: replicaCores, &dice) }
+                    for phase in batch.phases { apply(phase, to: &applied, coreCount: replicaCores, &dice) }
                     for frame in batch.frames { relayed += frame.bytes }
                     database = batch.database
                     #expect(applied == history(of: units, upTo: relayed.count))
@@ -183,14 +183,14 @@ struct FrameTests {
         #expect(frame.offset == 7 && frame.wantsAck && frame.records.count == 1)
     }
 
-    @Test func writesToSeveralCoresShareARoundUnlessOneSpansThem() throws {
+    @Test func writesToSeveralCoresShareAPhaseUnlessOneSpansThem() throws {
         let run = (0..<40).flatMap { encoded(["ADD", "\($0)", "\($0)"]) }
         var merger = FrameMerger(offset: 0, database: 0)
         let bytes = run + encoded(["ADD", "x", "0", "1"]) + write + encoded(["ADD", "y", "2", "3"]) + run
         for frame in try Receiver(flow: 1).receive(framed(bytes, at: 0)) { try merger.add(frame) }
-        let rounds = merger.nextBatch(bytesMax: 1)?.rounds
-        #expect(rounds?.map(\.isSerial) == [false, true, false])
-        #expect(rounds?.map(\.cores) == [[0, 1], [1], [0, 1]])
+        let phases = merger.nextBatch(bytesMax: 1)?.phases
+        #expect(phases?.map(\.isSerial) == [false, true, false])
+        #expect(phases?.map(\.cores) == [[0, 1], [1], [0, 1]])
     }
 
     @Test(arguments: [
@@ -199,16 +199,16 @@ struct FrameTests {
         ([["MULTI"], ["ADD", "1", "0"], ["ADD", "2", "1"], ["EXEC"]], true, []),
         ([["SAY"], ["ADD", "1", "0"], ["SAY"]], true, [0, 2]),
     ])
-    func blocksDividedCommandsAndMessagesMakeARoundAtomic(
+    func blocksDividedCommandsAndMessagesMakeAPhaseAtomic(
         commands: [[String]], isAtomic: Bool, messages: [Int]
     ) throws {
         var merger = FrameMerger(offset: 0, database: 0)
         for frame in try Receiver().receive(framed(commands.flatMap(encoded), at: 0)) {
             try merger.add(frame)
         }
-        let rounds = merger.nextBatch(bytesMax: 1)?.rounds ?? []
-        #expect(rounds.map(\.isSerial) == [false] && rounds.map(\.isAtomic) == [isAtomic])
-        #expect(rounds.flatMap(\.parts).flatMap(\.step.messages) == messages)
+        let phases = merger.nextBatch(bytesMax: 1)?.phases ?? []
+        #expect(phases.map(\.isSerial) == [false] && phases.map(\.isAtomic) == [isAtomic])
+        #expect(phases.flatMap(\.parts).flatMap(\.step.messages) == messages)
     }
 
     @Test func badFramesAreRefused() {

@@ -64,14 +64,14 @@ struct ReplicaTests {
         core.syncFully(capabilities: "+FLOWS \(TestCore.primaryID) 2")
         let length = Int64(set.utf8.count)
         for offset in [100 + length, 100] {
-            #expect(!core.requestNames.contains("applyRound"))
+            #expect(!core.requestNames.contains("applyPhase"))
             var header = ByteBuffer()
             Frame.appendHeader(for: offset..<offset + length, to: &header)
             core.link?.input.append(header.bytes)
             core.receive(set)
             core.turn()
         }
-        #expect(core.requestNames.last == "applyRound")
+        #expect(core.requestNames.last == "applyPhase")
         #expect(core.journal.offset == 100)
         core.turn(applied: .good)
         #expect(core.journal.offset == 100 + 2 * length)

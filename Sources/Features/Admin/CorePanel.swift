@@ -7,8 +7,8 @@ package final class CorePanel: Sendable {
     /// Bytes of its largest client that `maxmemory-clients` may evict, or more.
     package let largestClientBytes = Atomic<Int>(0)
     package let keys = Atomic<Int>(0)
-    /// Rounds of bookkeeping, one a second: a sign of life.
-    package let rounds = Atomic<Int>(0)
+    /// Ticks of bookkeeping, one a second: a sign of life.
+    package let ticks = Atomic<Int>(0)
     package let changes = Atomic<UInt64>(0)
     /// The node stops, and this core has no client left and nothing to say.
     package let isDrained = Atomic<Bool>(false)

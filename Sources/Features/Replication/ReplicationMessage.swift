@@ -63,7 +63,7 @@ package struct ReplicationMessage: Sendable {
         case closeFlows(FlowLink, reason: String)
         case releaseFlows
         case flowReport(FlowLink, FlowReport)
-        case apply(ApplyRound)
+        case apply(ApplyPhase)
     }
 }
 
@@ -153,7 +153,7 @@ extension ReplicationState {
             report(.allClosed, on: link, &links)
         case .releaseFlows: releaseIncomingFlows(&links)
         case .flowReport(let link, let report): take(report, on: link, &links)
-        case .apply(let round): apply(round)
+        case .apply(let phase): apply(phase)
         }
     }
 

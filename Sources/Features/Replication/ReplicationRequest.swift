@@ -38,8 +38,8 @@ package enum ReplicationRequest {
     case closeApplier(ClientID)
     /// Executes these ranges of the link's input as a pipeline.
     case applyCommands([Range<Int>], of: Link, on: ClientID)
-    /// Executes this core's records of a round.
-    case applyRound(ApplyRound, on: ClientID)
+    /// Executes this core's records of a phase.
+    case applyPhase(ApplyPhase, on: ClientID)
     /// Orders the mail of this turn before everything that clients see of it.
     case fence
 

@@ -7,4 +7,4 @@
 // Between Coronet nodes the stream is cut into frames and sent over a connection per core (Flows/):
 //
 //   on a primary   FlowSchedule says which connection sends the next frame
-//   on a replica   FlowHandshake ─▶ FrameReader on every core ─▶ FrameMerger ─▶ an ApplyRound for the cores
+//   on a replica   FlowHandshake ─▶ FrameReader on every core ─▶ FrameMerger ─▶ an ApplyPhase for the cores

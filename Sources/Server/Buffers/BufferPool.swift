@@ -4,7 +4,7 @@ import Wire
 /// Buffers of one core, for replies and large requests, between two uses. Lives on one core.
 ///
 /// Last in, first out, so that a few warm buffers do most of the work and the bottom of the pool shows what was needed
-/// only in busier times: what has rested there for a whole round goes, down to a floor that costs nothing to keep,
+/// only in busier times: what has rested there for a whole tick goes, down to a floor that costs nothing to keep,
 /// and so does what is far larger than anything that was said in it.
 ///
 /// Large buffers are kept too, within a budget. Given back to the allocator they would go back to the kernel, and a
@@ -71,7 +71,7 @@ package struct BufferPool: ~Copyable {
         restedCount = min(restedCount, buffers.count)
     }
 
-    /// Frees what nobody has needed since the last call. Called once a round.
+    /// Frees what nobody has needed since the last call. Called once a tick.
     package mutating func trim() {
         defer { (restedCount, usedMax) = (buffers.count, 0) }
         guard bytes > Self.bytesNeverTrimmed else { return }

@@ -9,7 +9,7 @@
 //   Coordination/ the types with which cores work together: mail, hops, steps, locks
 //   Hops/         a core's mail, control calls, and requests that are set aside
 //   Waves/        dividing a turn's requests among the cores, running a batch, and putting replies together
-//   Steps/        beginning a step, following its `Stage`, and running its rounds on this shard
+//   Steps/        beginning a step, following its `Stage`, and running its phases on this shard
 //   Exclusive/    the step in which one core runs scripts on all shards
 //   Transactions/ MULTI, EXEC and WATCH
 //   Blocking/     clients that wait for keys

@@ -5,16 +5,16 @@ import Testing
 /// Every stage of a step with every event.
 @Suite struct StageTests {
     typealias Row = (
-        round: Round, outcome: Outcome, dependences: [Dependence], stage: Stage, next: Stage.Next
+        phase: Phase, outcome: Outcome, dependences: [Dependence], stage: Stage, next: Stage.Next
     )
 
     static let several = Dependence.allCases.filter { $0 != .alone }
-    static func running(_ round: Round, _ outcome: Outcome = .done) -> Stage {
-        .running(round, awaited: 3, outcome)
+    static func running(_ phase: Phase, _ outcome: Outcome = .done) -> Stage {
+        .running(phase, awaited: 3, outcome)
     }
 
-    /// What follows the last answer of a round.
-    static let endsOfRounds: [Row] = [
+    /// What follows the last answer of a phase.
+    static let endsOfPhases: [Row] = [
         (.first, .done, [.alone], .over(.done), .reply),
         (.first, .aborted, [.alone], .over(.aborted), .reply),
         (.first, .noRoom, [.alone], .over(.noRoom), .reply),
@@ -46,18 +46,18 @@ import Testing
         [.deciding]
         + Outcome.allCases.flatMap { outcome in
             [.holding(outcome), .over(outcome)]
-                + Round.allCases.flatMap { round in [1, 2].map { Stage.running(round, awaited: $0, outcome) }
+                + Phase.allCases.flatMap { phase in [1, 2].map { Stage.running(phase, awaited: $0, outcome) }
                 }
         }
     static let events: [Stage.Event] =
         Outcome.allCases.map { .answered($0) } + [nil, 0, 1, 2].map { .decided(writers: $0) } + [.letGo]
 
-    @Test(arguments: endsOfRounds.indices)
-    func theWorstOutcomeOfARoundDecidesWhatFollows(index: Int) {
-        let row = Self.endsOfRounds[index]
+    @Test(arguments: endsOfPhases.indices)
+    func theWorstOutcomeOfAPhaseDecidesWhatFollows(index: Int) {
+        let row = Self.endsOfPhases[index]
         for dependence in row.dependences {
             for position in 0..<3 {
-                var stage = Self.running(row.round)
+                var stage = Self.running(row.phase)
                 let nexts = (0..<3).map {
                     stage.handle(.answered($0 == position ? row.outcome : .done), dependence, partCount: 3)
                 }

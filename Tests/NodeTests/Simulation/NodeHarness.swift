@@ -263,7 +263,7 @@ final class NodeHarness {
                 sentences.append("core \(index) has dependencies")
             }
             if !cores[index].state.ordering.waves.isEmpty { sentences.append("core \(index) has a wave") }
-            if cores[index].state.control.rounds.count + cores[index].state.control.clients.count > 0 {
+            if cores[index].state.control.questions.count + cores[index].state.control.clients.count > 0 {
                 sentences.append("core \(index) asks")
             }
         }

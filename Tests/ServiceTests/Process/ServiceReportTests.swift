@@ -4,8 +4,8 @@ import Testing
 @Suite struct ServiceReportTests {
     private let second: UInt64 = 1_000_000_000
 
-    private func vitals(_ rounds: [Int], connections: Int = 0, keys: Int = 0) -> ServiceReport.Vitals {
-        ServiceReport.Vitals(connections: connections, keys: keys, rounds: rounds)
+    private func vitals(_ ticks: [Int], connections: Int = 0, keys: Int = 0) -> ServiceReport.Vitals {
+        ServiceReport.Vitals(connections: connections, keys: keys, ticks: ticks)
     }
 
     @Test func tellsTheStatusWhenItChanges() {
@@ -36,7 +36,7 @@ import Testing
         #expect(report.lines(vitals([4, 2]), nowNanos: 12 * second) == ["WATCHDOG=1"])
     }
 
-    @Test func anImpatientWatchdogLeavesCoresTheirRound() {
+    @Test func anImpatientWatchdogLeavesCoresTheirTick() {
         var report = ServiceReport(watchdogMicros: 1_000_000, coreCount: 1, nowNanos: 0)
         #expect(report.intervalNanos == second / 2)
         _ = report.lines(vitals([1]), nowNanos: 0)

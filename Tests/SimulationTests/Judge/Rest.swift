@@ -21,7 +21,7 @@ extension CoreState {
         check(exclusive.stage == .idle, "an exclusive step")
         check(scripting.suspended == nil, "a script")
         check(blocking.waiters.isEmpty && own.waiterQueues.queued.isEmpty, "blocked clients")
-        check(control.rounds.count + control.clients.count == 0, "control calls")
+        check(control.questions.count + control.clients.count == 0, "control calls")
         check(clients.postponed.isEmpty && clients.resumeWhenAnswered.isEmpty, "clients that wait")
         check(base.node.multiWrites.areDone, "counted writes across cores")
         check(base.node.waiterCount.value.load(ordering: .relaxed) == 0, "counted waiters")

@@ -7,7 +7,7 @@ import Wire
 ///     bit       0 1 2 3 4 5 6 7   8 9 10 11 12 13 14 15
 enum Bitmaps {
     /// The position of a bit, or with `#n` of the n-th field of a width. Its byte lies below the longest string; the product wraps
-    /// round before that is looked at.
+    /// phase before that is looked at.
     static func offset(
         _ text: RawSpan, fieldWidth: Int = 0, _ call: borrowing Call
     ) throws(CommandError) -> Int {

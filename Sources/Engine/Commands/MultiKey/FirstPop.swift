@@ -2,9 +2,9 @@ import Keyspace
 import Wire
 
 /// The commands that pop from the first of several keys that is not empty: BLPOP, BRPOP, LMPOP, BLMPOP, BZPOPMIN, BZPOPMAX,
-/// ZMPOP and BZMPOP. Across cores one round finds that key and a second one pops from it.
+/// ZMPOP and BZMPOP. Across cores one phase finds that key and a second one pops from it.
 struct FirstPop: SpanningCommand {
-    /// Nil for an empty key. Otherwise the reply, which has no bytes in the first round.
+    /// Nil for an empty key. Otherwise the reply, which has no bytes in the first phase.
     typealias Piece = ReplyPart?
 
     private let kind: ValueKind
@@ -123,7 +123,7 @@ struct FirstPop: SpanningCommand {
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
     ) throws(CommandError) -> Decision {
         if let index = chosen.take() {
-            // It may have expired between the rounds.
+            // It may have expired between the phases.
             let position = index - keys.lowerBound
             guard !pieces.isBlank(at: position), let popped = try pieces[position] else { return .readAgain }
             reply.append(popped)

@@ -1,10 +1,10 @@
 import Keyspace
 import Wire
 
-/// A command whose keys may lie on several cores, written as rounds of reading and deciding. All keys stay locked from the
-/// first round until the last write.
+/// A command whose keys may lie on several cores, written as phases of reading and deciding. All keys stay locked from the
+/// first phase until the last write.
 protocol SpanningCommand: Sendable {
-    /// What one key contributes to a round.
+    /// What one key contributes to a phase.
     associatedtype Piece: Sendable
 
     /// Parses the call.
@@ -16,7 +16,7 @@ protocol SpanningCommand: Sendable {
         _ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records
     ) throws(CommandError) -> Piece
 
-    /// Writes the reply, unless it asks for another round. The same pieces lead to the same decision on every core.
+    /// Writes the reply, unless it asks for another phase. The same pieces lead to the same decision on every core.
     mutating func decide(
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
     ) throws(CommandError) -> Decision
@@ -33,7 +33,7 @@ protocol SpanningCommand: Sendable {
     /// Whether a piece says nothing and is left out, which saves an allocation for each key. See `Pieces.isBlank`.
     func isBlank(_ piece: Piece) -> Bool
 
-    /// With all keys on one shard: writes the reply, and returns the writes that are left to do. By default it runs the rounds.
+    /// With all keys on one shard: writes the reply, and returns the writes that are left to do. By default it runs the phases.
     /// A command with one source and one destination must leave the destination to its write: a `RelayBatch` calls this with the source alone.
     /// - Parameter effects: is on only if the journal gets the single changes instead of the call.
     static func runOnOneShard(
@@ -59,7 +59,7 @@ extension SpanningCommand {
     func isBlank(_ piece: Piece) -> Bool { false }
 }
 
-/// How a command goes on after a round.
+/// How a command goes on after a phase.
 enum Decision {
     case done
     case readAgain
@@ -74,7 +74,7 @@ private final class PieceBox<Piece: Sendable>: Sendable {
     init(_ piece: Piece) { self.piece = piece }
 }
 
-/// What a round has read: a piece for each key in order, then those of whole shards.
+/// What a phase has read: a piece for each key in order, then those of whole shards.
 struct Pieces<Piece: Sendable> {
     fileprivate let images: [KeyImage]
 
@@ -103,7 +103,7 @@ struct Pieces<Piece: Sendable> {
     }
 }
 
-/// A call on several keys between its rounds, whatever its command.
+/// A call on several keys between its phases, whatever its command.
 package struct Plan: Sendable {
     /// The index that stands for a shard as a whole.
     package static let wholeShard = Int.max
@@ -112,7 +112,7 @@ package struct Plan: Sendable {
         /// One of the commands that `MultiKey` gathers and combines itself.
         case simple
         case spanning(any SpanningCommand)
-        /// All keys lie on one shard, where the first round runs the whole command.
+        /// All keys lie on one shard, where the first phase runs the whole command.
         case alone(any SpanningCommand.Type, RESPVersion)
         case failed(CommandError)
     }
@@ -209,7 +209,7 @@ package struct Plan: Sendable {
         return type
     }
 
-    /// All rounds and writes on one shard.
+    /// All phases and writes on one shard.
     static func run(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) {
@@ -236,11 +236,11 @@ extension SpanningCommand {
     static func runOnOneShard(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) -> [KeyWrite] {
-        try runRounds(call, on: &shard, reply: &reply, effects: &effects)
+        try runPhases(call, on: &shard, reply: &reply, effects: &effects)
     }
 
-    /// All rounds on one shard.
-    static func runRounds(
+    /// All phases on one shard.
+    static func runPhases(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     )
         throws(CommandError) -> [KeyWrite]

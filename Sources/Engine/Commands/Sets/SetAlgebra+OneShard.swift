@@ -1,7 +1,7 @@
 import Keyspace
 import Wire
 
-// With all keys on one shard there are no rounds: the sources are read in place, and only the candidates are copied, in batches.
+// With all keys on one shard there are no phases: the sources are read in place, and only the candidates are copied, in batches.
 extension SetAlgebra {
     private typealias Source = (number: Int, set: CollectionRef)
 

@@ -3,9 +3,9 @@ import Wire
 
 /// Union, intersection and difference of sets and of sorted sets, with their STORE and CARD forms.
 ///
-/// With keys on several shards, the first round learns the sizes of the sources and copies the small ones. Each further round copies
+/// With keys on several shards, the first phase learns the sizes of the sources and copies the small ones. Each further phase copies
 /// one batch of members, so the working memory is the result and one batch, however many keys are named. A union goes through all
-/// sources. The others go through one, the smallest or the first, and look its members up in the other sources in the next round.
+/// sources. The others go through one, the smallest or the first, and look its members up in the other sources in the next phase.
 struct SetAlgebra: SpanningCommand {
     struct Size: Sendable {
         let count: Int
@@ -34,24 +34,24 @@ struct SetAlgebra: SpanningCommand {
 
     /// What a member of a `MemberList` takes besides its name.
     private static var memberBytes: Int { 48 }
-    /// Copying a source of up to so many members costs less than another round.
+    /// Copying a source of up to so many members costs less than another phase.
     private static var smallCountMax: Int { 128 }
-    /// Hits in one round, unless there are so many sources that `candidatesMin` makes more.
+    /// Hits in one phase, unless there are so many sources that `candidatesMin` makes more.
     private static var hitsMax: Int { 1 << 16 }
     private static var candidatesMin: Int { 16 }
 
     private let request: AlgebraRequest
     /// The sources have been counted as hits or misses.
     private let hasLookedUp: Bool
-    /// By source; empty in the first round.
+    /// By source; empty in the first phase.
     private var sizes: [Size] = []
     /// Positions among the sources, in the order in which their scores are combined. The first gives the candidates.
     private var order: [Int]
     /// Where the next batch begins: a position in `order`, and a rank in that source.
     private var next = (step: 0, rank: 0)
-    /// By source: the ranks that this round copies. Empty if it copies none.
+    /// By source: the ranks that this phase copies. Empty if it copies none.
     private var batch: [Range<Int>] = []
-    /// The members that this round looks up.
+    /// The members that this phase looks up.
     private var candidates = MemberList()
     private var result: AlgebraResult
 
@@ -65,7 +65,7 @@ struct SetAlgebra: SpanningCommand {
         result = AlgebraResult(for: request)
     }
 
-    /// Every round visits every key, so the batch grows with their number.
+    /// Every phase visits every key, so the batch grows with their number.
     static func batchBytes(sources: Int) -> Int { max(1 << 20, 256 * sources) }
     private var batchBytes: Int { Self.batchBytes(sources: order.count) }
 
@@ -89,12 +89,12 @@ struct SetAlgebra: SpanningCommand {
 
     private func batchRanks(of source: Int) -> Range<Int> { batch.isEmpty ? 0..<0 : batch[source] }
 
-    /// Whether a round after the first needs this source.
+    /// Whether a phase after the first needs this source.
     private func isRead(_ source: Int) -> Bool {
         sizes[source].count > 0 && (candidates.count > 0 || !batchRanks(of: source).isEmpty)
     }
 
-    /// What is copied before the sizes are known, which saves small commands one round or two.
+    /// What is copied before the sizes are known, which saves small commands one phase or two.
     private func firstRanks(of source: Int, _ size: Size) -> Range<Int> {
         let most = max(Self.candidatesMin, Self.hitsMax / order.count)
         if request.operation == .difference, source == 0 {
@@ -113,7 +113,7 @@ struct SetAlgebra: SpanningCommand {
         return 0..<min(size.count, Self.candidatesMin)
     }
 
-    // MARK: Between the rounds
+    // MARK: Between the phases
 
     mutating func decide(
         _ call: borrowing Call, _ pieces: Pieces<Piece>, reply: inout ReplyWriter
@@ -125,7 +125,7 @@ struct SetAlgebra: SpanningCommand {
             begin(with: sources)
         } else if sources.indices.contains(where: { isRead($0) && sources[$0].size.count != sizes[$0].count })
         {
-            // A key has expired between two rounds. The result must not hold a part of it.
+            // A key has expired between two phases. The result must not hold a part of it.
             self = SetAlgebra(request)
             return .readAgain
         } else if request.operation == .union {
@@ -160,7 +160,7 @@ struct SetAlgebra: SpanningCommand {
         keepCandidates { source, candidates in candidates.matches(in: sources[source].members) }
     }
 
-    /// Chooses the members that the next round copies; none if all have been.
+    /// Chooses the members that the next phase copies; none if all have been.
     private mutating func planBatch() {
         batch = []
         let isUnion = request.operation == .union

@@ -138,7 +138,7 @@ struct SetMove: SpanningCommand {
     static func runOnOneShard(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) -> [KeyWrite] {
-        guard !effects.isOn else { return try runRounds(call, on: &shard, reply: &reply, effects: &effects) }
+        guard !effects.isOn else { return try runPhases(call, on: &shard, reply: &reply, effects: &effects) }
         var source = try shard.writeCollection(.set, call)
         guard source.exists else {
             reply.integer(0)

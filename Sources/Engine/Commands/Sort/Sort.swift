@@ -3,11 +3,11 @@ import Wire
 
 /// SORT, SORT_RO key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]
 ///
-/// One round reads the elements. BY and GET each take one more, in which every shard looks up the keys that it has.
+/// One phase reads the elements. BY and GET each take one more, in which every shard looks up the keys that it has.
 struct Sort: SpanningCommand {
     struct Piece: Sendable {
         var kind: ValueKind?
-        /// The elements, or in a later round the values that the patterns name.
+        /// The elements, or in a later phase the values that the patterns name.
         var strings = MemberList()
         /// Which of `strings` belongs to a position: `place * patterns.count + pattern`.
         var values: [(position: Int, string: Int)] = []
@@ -19,7 +19,7 @@ struct Sort: SpanningCommand {
         var shardBytes = Int.max
     }
 
-    /// What all shards have found in one round.
+    /// What all shards have found in one phase.
     private struct Values {
         var strings = MemberList()
         /// By position: which of `strings`, or -1. Empty if nothing was found.
@@ -36,7 +36,7 @@ struct Sort: SpanningCommand {
         subscript(position: Int) -> Int? { places.isEmpty || places[position] < 0 ? nil : places[position] }
     }
 
-    private enum Round { case elements, weights, results }
+    private enum Phase { case elements, weights, results }
 
     private var by: SortPattern?
     private var gets: [SortPattern] = []
@@ -44,7 +44,7 @@ struct Sort: SpanningCommand {
     private var (offset, limit) = (0, -1)
     private var destination: Int?
     private var isList = false
-    private var round = Round.elements
+    private var phase = Phase.elements
     private var elements = MemberList()
     /// The largest result that STORE builds, counting `elementOverhead` for each element.
     private var storedBytesMax = Int.max
@@ -84,7 +84,7 @@ struct Sort: SpanningCommand {
         _ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records
     ) throws(CommandError) -> Piece {
         var piece = Piece()
-        if round == .elements, index == 1, let id = shard.find(call, key: 1, call.reading) {
+        if phase == .elements, index == 1, let id = shard.find(call, key: 1, call.reading) {
             let kind = shard.kind(of: id)
             guard kind == .list || kind == .set || kind == .sortedSet,
                 let source = shard.collection(
@@ -99,8 +99,8 @@ struct Sort: SpanningCommand {
                 if isDescending { ranks = source.count - ranks.upperBound..<source.count - ranks.lowerBound }
             }
             piece.strings.append(shard.view(of: source), ranks: ranks, reversed: isWindow && isDescending)
-        } else if round != .elements, index == Plan.wholeShard {
-            return try lookUp(round == .weights ? [by].compactMap { $0 } : gets, call, on: &shard)
+        } else if phase != .elements, index == Plan.wholeShard {
+            return try lookUp(phase == .weights ? [by].compactMap { $0 } : gets, call, on: &shard)
         }
         return piece
     }
@@ -115,9 +115,9 @@ struct Sort: SpanningCommand {
         throws(CommandError) -> Piece
     {
         var piece = Piece()
-        var room = round != .results ? .max : destination == nil ? replyRoom : storedBytesMax
+        var room = phase != .results ? .max : destination == nil ? replyRoom : storedBytesMax
         let overhead = destination == nil ? 6 : Self.elementOverhead
-        let (elements, wantsScores) = (elements, round == .weights && !isAlphabetic)
+        let (elements, wantsScores) = (elements, phase == .weights && !isAlphabetic)
         var key = ByteBuffer()
         var areNumbers = true
         for (number, pattern) in patterns.enumerated() where pattern.namesKeys {
@@ -153,7 +153,7 @@ struct Sort: SpanningCommand {
         try decide(call, on: try pieces.all(), reply: &reply)
     }
 
-    /// Each round is one piece.
+    /// Each phase is one piece.
     static func runOnOneShard(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) -> [KeyWrite] {
@@ -162,7 +162,7 @@ struct Sort: SpanningCommand {
         var unused = Records()
         while true {
             sort.replyRoom = reply.room
-            let index = sort.round == .elements ? 1 : Plan.wholeShard
+            let index = sort.phase == .elements ? 1 : Plan.wholeShard
             let piece = try sort.read(call, key: index, on: &shard, journal: &unused)
             switch try sort.decide(call, on: [piece], reply: &reply) {
             case .done: return []
@@ -172,7 +172,7 @@ struct Sort: SpanningCommand {
         }
     }
 
-    /// All rounds of a call without STORE, on shards that one core holds.
+    /// All phases of a call without STORE, on shards that one core holds.
     fileprivate mutating func run(
         _ call: borrowing Call, source: Int, shardCount: Int, reply: inout ReplyWriter,
         withShard: (Int, (inout Shard) -> Void) -> Void
@@ -183,7 +183,7 @@ struct Sort: SpanningCommand {
         pieces.reserveCapacity(shardCount)
         while true {
             replyRoom = reply.room
-            let isFirst = round == .elements
+            let isFirst = phase == .elements
             for index in isFirst ? source..<(source + 1) : 0..<shardCount {
                 withShard(index) { shard in
                     do throws(CommandError) {
@@ -240,25 +240,25 @@ struct Sort: SpanningCommand {
             reply.exceedLimit()
             return .done
         }
-        if round == .elements {
+        if phase == .elements {
             elements = all[0].strings
             storedBytesMax = min(call.storedBytesMax, all[0].shardBytes)
             isList = all[0].kind == .list
             // A set has no order of its own to keep.
             if keepsOrder, all[0].kind == .set { (keepsOrder, isAlphabetic, by) = (false, true, nil) }
             if !keepsOrder, by != nil {
-                round = .weights
+                phase = .weights
                 return .readAgain
             }
         }
-        guard round != .results else {
+        guard phase != .results else {
             return try finish(Values(all, count: elements.count * gets.count), call, &reply)
         }
         if !keepsOrder {
             let order = isAlphabetic ? alphabeticOrder(all) : try numericOrder(all)
             elements.select(order)
         }
-        round = .results
+        phase = .results
         return gets.contains(where: \.namesKeys) ? .readAgain : try finish(Values([], count: 0), call, &reply)
     }
 

@@ -5,7 +5,7 @@ import Wire
 /// XREAD [COUNT count] [BLOCK ms] STREAMS key ... id ...
 /// XREADGROUP GROUP group consumer [COUNT count] [BLOCK ms] [CLAIM min-idle-time] [NOACK] STREAMS key ... id ...
 ///
-/// XREADGROUP of several streams takes two rounds, so that nothing is delivered from one if another lacks the group.
+/// XREADGROUP of several streams takes two phases, so that nothing is delivered from one if another lacks the group.
 struct StreamRead: SpanningCommand {
     struct Piece: Sendable {
         /// The stream's part of the reply; nil if it is left out.

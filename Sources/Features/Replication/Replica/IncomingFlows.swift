@@ -65,7 +65,7 @@ final class IncomingFlows {
     var applier: ClientID?
     /// That flow's link, unless it is the session's own.
     var applierLink: Link?
-    /// The applier has work of a round, and the first core waits to hear of its end.
+    /// The applier has work of a phase, and the first core waits to hear of its end.
     var isApplying = false
     /// Some connection has stopped receiving until more is applied.
     var isPaused = false
@@ -84,7 +84,7 @@ enum FlowReport: Sendable {
     case lost(reason: String)
     /// The core has closed its connections and handed in all of their frames.
     case allClosed
-    /// The core has executed its part of a round.
+    /// The core has executed its part of a phase.
     case applied(firstError: String?)
 }
 
@@ -94,10 +94,10 @@ final class FlowCoordinator {
     var merger: FrameMerger
     /// The batch being applied.
     var batch: FrameMerger.Batch?
-    var nextRound = 0
+    var nextPhase = 0
     var coresApplying = 0
     var firstError: String?
-    /// Until every core has an applier, all parallel rounds are atomic, which needs only the first one's.
+    /// Until every core has an applier, all parallel phases are atomic, which needs only the first one's.
     var coresWithApplier = 1
     /// Nil while the link is open; then how many cores may still hand in frames.
     var coresClosing: Int?

@@ -152,7 +152,7 @@ extension ReplicationState {
     /// - Parameter applied: set if the `busyApplier` is done.
     package mutating func advanceLink(applied: ApplyOutcome?, _ links: inout Links) {
         advanceIncomingFlows(&links)
-        if let applied { roundApplied(applied, &links) }
+        if let applied { phaseApplied(applied, &links) }
         guard let session = coordinator.session else { return }
         watch(session, &links)
         do throws(ReplicationError) {

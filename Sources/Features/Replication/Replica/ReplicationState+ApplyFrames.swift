@@ -3,7 +3,7 @@ import Keyspace
 import Links
 import ReplicationProtocol
 
-// A replica applies frames one batch at a time, as it does a plain stream, and a batch one round at a time. The first core
+// A replica applies frames one batch at a time, as it does a plain stream, and a batch one phase at a time. The first core
 // only orders frames and counts: the core that received a frame has parsed it, and each core executes its own commands
 // straight from the frame.
 extension ReplicationState {
@@ -59,25 +59,25 @@ extension ReplicationState {
             noteCaughtUp(session)
         }
         guard flows.coresApplying == 0 else { return }
-        if let batch = flows.batch, flows.nextRound == batch.rounds.count {
+        if let batch = flows.batch, flows.nextPhase == batch.phases.count {
             try complete(batch, flows, session, &links)
         }
         if flows.batch == nil { beginBatch(flows, session) }
     }
 
-    /// Whether a batch is under way and no core is applying a round of it.
+    /// Whether a batch is under way and no core is applying a phase of it.
     package var canContinueBatch: Bool {
         guard let flows = coordinator.session?.flows else { return false }
         return flows.batch != nil && flows.coresApplying == 0
     }
 
-    /// Begins the batch's next round, or completes the batch. A round that this core applies alone is usually over as soon as
+    /// Begins the batch's next phase, or completes the batch. A phase that this core applies alone is usually over as soon as
     /// Node has carried out the actions.
     package mutating func continueBatch(_ links: inout Links) {
         guard let session = coordinator.session, let flows = session.flows, let batch = flows.batch else {
             return
         }
-        if flows.nextRound < batch.rounds.count { return begin(batch.rounds[flows.nextRound], flows) }
+        if flows.nextPhase < batch.phases.count { return begin(batch.phases[flows.nextPhase], flows) }
         flows.hasNews = true
         do throws(ReplicationError) {
             try complete(batch, flows, session, &links)
@@ -102,19 +102,19 @@ extension ReplicationState {
         flows.batch = flows.merger.nextBatch(
             bytesMax: FlowCoordinator.batchBytesPerCore * coreCount,
             isOrdered: flows.coresWithApplier < coreCount || tuning.hasStrictOrder)
-        flows.nextRound = 0
+        flows.nextPhase = 0
     }
 
-    private mutating func begin(_ round: ApplyRound, _ flows: FlowCoordinator) {
-        flows.nextRound += 1
-        flows.coresApplying = round.isAtomic ? 1 : round.cores.count
+    private mutating func begin(_ phase: ApplyPhase, _ flows: FlowCoordinator) {
+        flows.nextPhase += 1
+        flows.coresApplying = phase.isAtomic ? 1 : phase.cores.count
         // This core's applier begins the step, and waits for it.
-        guard !round.isAtomic else { return apply(round) }
-        // A reader that has seen a write of this round on one core finds the earlier ones on the others.
-        if round.cores.count > 1 { request(.fence) }
-        for core in round.cores.sorted() where core != id.index { send(.apply(round), to: CoreID(core)) }
+        guard !phase.isAtomic else { return apply(phase) }
+        // A reader that has seen a write of this phase on one core finds the earlier ones on the others.
+        if phase.cores.count > 1 { request(.fence) }
+        for core in phase.cores.sorted() where core != id.index { send(.apply(phase), to: CoreID(core)) }
         // At once: a message to itself is outside the fence, and a reader's hop could overtake it.
-        if round.cores.contains(id.index) { apply(round) }
+        if phase.cores.contains(id.index) { apply(phase) }
     }
 
     private mutating func complete(
@@ -143,16 +143,16 @@ extension ReplicationState {
         }
     }
 
-    mutating func apply(_ round: ApplyRound) {
+    mutating func apply(_ phase: ApplyPhase) {
         guard let incoming, let applier = incoming.applier else {
-            preconditionFailure("a core without an applier is given a round")
+            preconditionFailure("a core without an applier is given a phase")
         }
         incoming.isApplying = true
-        request(.applyRound(round, on: applier))
+        request(.applyPhase(phase, on: applier))
     }
 
-    /// The applier has executed this core's part of a round.
-    package mutating func roundApplied(_ outcome: ApplyOutcome, _ links: inout Links) {
+    /// The applier has executed this core's part of a phase.
+    package mutating func phaseApplied(_ outcome: ApplyOutcome, _ links: inout Links) {
         guard let incoming, incoming.isApplying else { return }
         incoming.isApplying = false
         report(.applied(firstError: outcome.firstError), on: incoming.shared, &links)

@@ -1,7 +1,7 @@
 /// What to tell the service manager, and when. Pure: the time and what the cores show are given.
 ///
 /// The protocol is sd_notify(3)'s: lines of `NAME=value`. `WATCHDOG=1` says that every core is alive, not merely that
-/// this process still runs: it is withheld when a core has shown no round of bookkeeping (there is one a second) for
+/// this process still runs: it is withheld when a core has shown no tick of bookkeeping (there is one a second) for
 /// half of the watchdog's time, and the manager then does what its unit says.
 package struct ServiceReport {
     /// What the cores show.
@@ -9,22 +9,22 @@ package struct ServiceReport {
         /// Clients connected, and keys stored, over all cores.
         package var connections: Int
         package var keys: Int
-        /// Rounds of bookkeeping by core.
-        package var rounds: [Int]
+        /// Ticks of bookkeeping by core.
+        package var ticks: [Int]
 
-        package init(connections: Int, keys: Int, rounds: [Int]) {
-            (self.connections, self.keys, self.rounds) = (connections, keys, rounds)
+        package init(connections: Int, keys: Int, ticks: [Int]) {
+            (self.connections, self.keys, self.ticks) = (connections, keys, ticks)
         }
     }
 
     /// Between two looks at the vitals, when there is no watchdog that wants to hear sooner.
     static let statusSeconds: UInt64 = 5
-    /// A core that has shown a round so lately is alive, however impatient the watchdog.
+    /// A core that has shown a tick so lately is alive, however impatient the watchdog.
     static let silenceNanosMin: UInt64 = 2_500_000_000
 
     /// The watchdog's time; nil: there is none.
     private let watchdogNanos: UInt64?
-    private var roundsSeen: [Int]
+    private var ticksSeen: [Int]
     private var seenAt: [UInt64]
     private var statusTold = ""
 
@@ -34,7 +34,7 @@ package struct ServiceReport {
     package init(watchdogMicros: UInt64?, coreCount: Int, nowNanos: UInt64) {
         let nanos = watchdogMicros.map { $0.multipliedReportingOverflow(by: 1000) }
         watchdogNanos = nanos.map { $0.overflow ? .max : $0.partialValue }
-        roundsSeen = Array(repeating: -1, count: coreCount)
+        ticksSeen = Array(repeating: -1, count: coreCount)
         seenAt = Array(repeating: nowNanos, count: coreCount)
     }
 
@@ -46,7 +46,7 @@ package struct ServiceReport {
 
     /// The lines that are due now; none when nothing has changed and nobody waits.
     package mutating func lines(_ vitals: Vitals, nowNanos: UInt64) -> [String] {
-        note(vitals.rounds, nowNanos)
+        note(vitals.ticks, nowNanos)
         var lines: [String] = []
         if let watchdogNanos, silentCores(nowNanos, limit: watchdogNanos / 2).isEmpty {
             lines.append("WATCHDOG=1")
@@ -71,12 +71,12 @@ package struct ServiceReport {
     /// One line for people.
     package static func status(_ vitals: Vitals) -> String {
         "serving \(count(vitals.connections, "client")), \(count(vitals.keys, "key")) on "
-            + count(vitals.rounds.count, "core")
+            + count(vitals.ticks.count, "core")
     }
 
-    private mutating func note(_ rounds: [Int], _ nowNanos: UInt64) {
-        for core in rounds.indices where rounds[core] != roundsSeen[core] {
-            roundsSeen[core] = rounds[core]
+    private mutating func note(_ ticks: [Int], _ nowNanos: UInt64) {
+        for core in ticks.indices where ticks[core] != ticksSeen[core] {
+            ticksSeen[core] = ticks[core]
             seenAt[core] = nowNanos
         }
     }

@@ -1,5 +1,5 @@
-/// Steps that the cores of a replica apply at the same time. The next round begins when all are done.
-package struct ApplyRound: Sendable {
+/// Steps that the cores of a replica apply at the same time. The next phase begins when all are done.
+package struct ApplyPhase: Sendable {
     package struct Part: Sendable {
         package let frame: Frame
         package let step: Frame.Step
@@ -32,10 +32,10 @@ package struct ApplyRound: Sendable {
 ///
 /// Bound: each connection limits the bytes of its frames that are not applied yet.
 package struct FrameMerger {
-    /// Consecutive frames. When all rounds are done, every core stands at the end of the last frame.
+    /// Consecutive frames. When all phases are done, every core stands at the end of the last frame.
     package struct Batch {
         package fileprivate(set) var frames: [Frame] = []
-        package fileprivate(set) var rounds: [ApplyRound] = []
+        package fileprivate(set) var phases: [ApplyPhase] = []
         /// The database that the stream has selected by then.
         package fileprivate(set) var database: Int
     }
@@ -62,7 +62,7 @@ package struct FrameMerger {
     }
 
     /// The next frames before the first gap: one at least, and no more once they have `bytesMax`.
-    /// - Parameter isOrdered: no reader may see a write ahead of an earlier one, so all parallel rounds are atomic.
+    /// - Parameter isOrdered: no reader may see a write ahead of an earlier one, so all parallel phases are atomic.
     package mutating func nextBatch(bytesMax: Int, isOrdered: Bool = false) -> Batch? {
         guard hasFramesToApply else { return nil }
         var (batch, bytes) = (Batch(database: database), 0)
@@ -70,7 +70,7 @@ package struct FrameMerger {
             batch.frames.append(frame)
             bytes += frame.bytes.count
             for step in frame.steps {
-                Self.add(.init(frame: frame, step: step, database: database), to: &batch.rounds, isOrdered)
+                Self.add(.init(frame: frame, step: step, database: database), to: &batch.phases, isOrdered)
             }
             database = frame.lastDatabase ?? database
         }
@@ -80,22 +80,22 @@ package struct FrameMerger {
         return batch
     }
 
-    private static func add(_ part: ApplyRound.Part, to rounds: inout [ApplyRound], _ isOrdered: Bool) {
+    private static func add(_ part: ApplyPhase.Part, to phases: inout [ApplyPhase], _ isOrdered: Bool) {
         let isShort = part.step.records.count < FramePlan.parallelRecordsMin
-        let isSerial = part.step.firstShares.isEmpty || isShort && rounds.last?.isSerial == true
-        if rounds.last?.isSerial != isSerial {
-            rounds.append(ApplyRound(isSerial: isSerial, cores: isSerial ? [part.frame.core] : []))
+        let isSerial = part.step.firstShares.isEmpty || isShort && phases.last?.isSerial == true
+        if phases.last?.isSerial != isSerial {
+            phases.append(ApplyPhase(isSerial: isSerial, cores: isSerial ? [part.frame.core] : []))
         }
-        let last = rounds.count - 1
-        rounds[last].parts.append(part)
+        let last = phases.count - 1
+        phases[last].parts.append(part)
         guard !isSerial else {
             // Messages keep their order because all leave from the first core.
-            if part.frame.hasMessages { rounds[last].cores = [0] }
+            if part.frame.hasMessages { phases[last].cores = [0] }
             return
         }
-        if isOrdered || part.step.isAtomic { rounds[last].isAtomic = true }
-        if rounds[last].cores.count < part.step.firstShares.count {
-            rounds[last].cores.formUnion(part.step.cores)
+        if isOrdered || part.step.isAtomic { phases[last].isAtomic = true }
+        if phases[last].cores.count < part.step.firstShares.count {
+            phases[last].cores.formUnion(part.step.cores)
         }
     }
 }

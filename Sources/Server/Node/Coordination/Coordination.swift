@@ -1,7 +1,7 @@
 // Coordination: the three ways in which a core gets work done on another. docs/internals/architecture.md follows a request through each.
 //
 //   A wave carries a turn's requests to the owners of their keys, one batch each, and brings back the replies (`Wave`, `HopBatch`).
-//   A step locks keys on several shards in one order, runs rounds at one time, and releases them (`Step`, `Stage`).
+//   A step locks keys on several shards in one order, runs phases at one time, and releases them (`Step`, `Stage`).
 //   A control call runs a closure on other cores, beside the data path (`Message.control`).
 //
 // It names no type of the rest of Node, which delivers the messages, runs the commands and writes the replies; the tidy test checks

@@ -3,9 +3,9 @@ import Reactor
 
 /// When the periodic work of a core is due. Lives on one core.
 package struct BackgroundState {
-    /// Nanoseconds between two rounds of bookkeeping.
-    static let roundNanos: UInt64 = 1_000_000_000
-    var nextRound = Instant(nanoseconds: 0)
+    /// Nanoseconds between two ticks of bookkeeping.
+    static let tickNanos: UInt64 = 1_000_000_000
+    var nextTick = Instant(nanoseconds: 0)
     /// Keys reclaimed in one slice: some ten microseconds.
     static let expiriesPerSlice = 128
     /// Table segments merged in one slice.

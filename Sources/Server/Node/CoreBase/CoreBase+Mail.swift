@@ -4,8 +4,8 @@ import Hooks
 extension CoreBase {
     /// Has another core, or this one a little later, do something. Nobody waits for it.
     package mutating func tell(_ core: CoreID, isQuiet: Bool = false, _ body: @escaping CoreState.CoreTask<Void>) {
-        // Rounds are counted from 1: round 0 is not answered.
-        let message = Message.control(ControlCall(origin: id, round: 0, core: core, body: { body(&$0) }))
+        // Questions are counted from 1: question 0 is not answered.
+        let message = Message.control(ControlCall(origin: id, question: 0, core: core, body: { body(&$0) }))
         if isQuiet { outbox.postQuietly(message, to: core) } else { outbox.post(message, to: core) }
     }
 

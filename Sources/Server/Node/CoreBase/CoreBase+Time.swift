@@ -84,7 +84,7 @@ extension CoreBase {
     func settleTime(of step: Step) {
         guard !step.isTimed else { return }
         let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) { max($0, $1.looked) }
-        let isLate = latestTime > earliest && !step.isDoneInFirstRound
+        let isLate = latestTime > earliest && !step.isDoneInFirstPhase
         fixTime(of: step, at: isLate && mayCatchUp(step) ? latestTime : earliest)
     }
 

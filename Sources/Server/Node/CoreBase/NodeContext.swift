@@ -140,7 +140,7 @@ package final class NodeContext: Sendable {
     /// Bytes used by the shards of all cores, as of their last turns. Reads every core's panel: not for the data path.
     package var usedBytes: Int { memory.usedBytes }
 
-    /// Writes of all shards, as of their last rounds.
+    /// Writes of all shards, as of their last ticks.
     package var changes: UInt64 { cores.reduce(0) { $0 &+ $1.changes.load(ordering: .relaxed) } }
 
     /// What core `core` shows.

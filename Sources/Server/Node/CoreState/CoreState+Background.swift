@@ -5,7 +5,7 @@ extension CoreState {
     /// A bounded slice of what nobody asked for: expired keys, and once a second the bookkeeping.
     mutating func runBackground() {
         // First: it looks for silent clients, and whoever goes on below has not been heard again yet.
-        if base.instant >= base.background.nextRound { runRound() }
+        if base.instant >= base.background.nextTick { runTick() }
         if base.now != base.background.lookedAround { lookAround() }
         if base.now != base.background.looked || base.background.isBehind || own.shard.isDue(at: own.timeToExpire(base)) {
             own.lookAfterShard(mode, &base)
@@ -31,8 +31,8 @@ extension CoreState {
 
     /// Once a second.
     @inline(never)
-    private mutating func runRound() {
-        base.background.nextRound = base.instant.advanced(byNanoseconds: BackgroundState.roundNanos)
+    private mutating func runTick() {
+        base.background.nextTick = base.instant.advanced(byNanoseconds: BackgroundState.tickNanos)
         base.statistics.rates.sample(
             at: base.now.rawValue, commands: base.statistics.counters.commands,
             input: base.statistics.counters.bytesReceived,
@@ -42,7 +42,7 @@ extension CoreState {
         base.panel.changes.store(own.shard.changes, ordering: .relaxed)
         if replication.importMode.endLeaseIfDue(at: base.instant) { updateReplicationConditions() }
         controlPlane.startDueJobs(on: &self)
-        base.panel.rounds.add(1, ordering: .relaxed)
+        base.panel.ticks.add(1, ordering: .relaxed)
         own.memory.updatePeak()
         reportWarnings()
         reportUse()
@@ -58,7 +58,7 @@ extension CoreState {
 
     /// What this core has, every five seconds under `loglevel debug`.
     private func reportUse() {
-        guard base.panel.rounds.load(ordering: .relaxed) % 5 == 0 else { return }
+        guard base.panel.ticks.load(ordering: .relaxed) % 5 == 0 else { return }
         base.logger(at: .debug)?.debug(
             "\(clients.connectionCount) clients, \(own.shard.keyCount) keys, \(own.shard.usedBytes) bytes in use")
     }
@@ -96,7 +96,7 @@ extension CoreState {
         if case .asleep(let until, _) = lending.owner { return base.office.mayFallAsleep() ? until : .past }
         if hasWorkLeft { return .past }
         if base.coreCount > 1, !base.office.mayFallAsleep() { return .past }
-        var deadline = featuresDeadline(before: base.background.nextRound)
+        var deadline = featuresDeadline(before: base.background.nextTick)
         // Whoever holds keys here wakes this core when he lets them go.
         if own.expiresActively(base), !own.isExpirySuspended, base.expiryPins.isEmpty, let due = own.shard.nextExpiryDue {
             let millis = UInt64(max(0, due.rawValue - base.now.rawValue))

@@ -87,7 +87,7 @@ package struct NodeHandle: Sendable {
         ServiceReport.Vitals(
             connections: context.connections,
             keys: context.cores.reduce(0) { $0 + $1.keys.load(ordering: .relaxed) },
-            rounds: context.cores.map { $0.rounds.load(ordering: .relaxed) })
+            ticks: context.cores.map { $0.ticks.load(ordering: .relaxed) })
     }
 
     package func reloadCertificates() { context.reloadCertificates() }

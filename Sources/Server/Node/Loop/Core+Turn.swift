@@ -58,10 +58,10 @@ extension Core where Ring: ~Copyable {
         resume()
         if acceptPacing.isOverloaded { paceAccepts() }
         if state.exclusive.isLocked { runExclusiveStep() }
-        let round = state.base.background.nextRound
+        let tick = state.base.background.nextTick
         state.base.slice.timer.enter(.background)
         state.runBackground()
-        if state.base.background.nextRound != round {
+        if state.base.background.nextTick != tick {
             ring.trim()
             state.clients.reclaimZeroCopyBuffers(state.base)
         }

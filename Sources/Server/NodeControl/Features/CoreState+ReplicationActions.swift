@@ -72,7 +72,7 @@ extension CoreState {
             if isFurther { clients.uncount(client.index, base) }
         case .closeApplier(let client): closed(client)
         case .applyCommands(let ranges, let link, let client): apply(ranges, of: link.input, client.index)
-        case .applyRound(let round, let client): apply(round, client.index)
+        case .applyPhase(let phase, let client): apply(phase, client.index)
         case .fence: base.requestFence()
 
         case .saveSnapshot(let target): beginSyncSnapshot(target)

@@ -11,7 +11,7 @@ import Service
 /// A node as its metrics port sees it. Lives on the metrics thread, and formats there what the cores have reported.
 final class NodeMetrics: MetricsSource {
     private static let reportMillisMax: UInt64 = 3000
-    /// A core counts a round every second. Without one for this long it is stuck.
+    /// A core counts a tick every second. Without one for this long it is stuck.
     private static let stallSeconds: UInt64 = 10
 
     let node: NodeHandle
@@ -20,7 +20,7 @@ final class NodeMetrics: MetricsSource {
     private var ring: IORing?
     /// When the report that has not come yet was asked for.
     private var askedAt: Instant?
-    private var progress: [(rounds: Int, since: Instant)]
+    private var progress: [(ticks: Int, since: Instant)]
 
     init(_ node: NodeHandle, _ gate: StartGate) {
         (self.node, self.gate) = (node, gate)
@@ -29,8 +29,8 @@ final class NodeMetrics: MetricsSource {
 
     func healthProblem() -> String? {
         let now = SystemClock.monotonic
-        for (core, rounds) in node.vitals.rounds.enumerated() where rounds != progress[core].rounds {
-            progress[core] = (rounds, now)
+        for (core, ticks) in node.vitals.ticks.enumerated() where ticks != progress[core].ticks {
+            progress[core] = (ticks, now)
         }
         return progress.firstIndex { now.nanoseconds(since: $0.since) > Self.stallSeconds * 1_000_000_000 }
             .map { "core \($0) has been stuck for more than \(Self.stallSeconds) s" }
@@ -119,7 +119,7 @@ final class NodeMetrics: MetricsSource {
             var small = RingConfiguration()
             (small.submissionEntries, small.completionEntries) = (64, 256)
             (small.bufferCount, small.bufferSize) = (2, 4096)
-            // Without a ring the core notices at its next round, within a second.
+            // Without a ring the core notices at its next tick, within a second.
             ring = try? IORing.make(small, backend: features.backend)
         }
         var events = EventBatch(capacity: 16)

@@ -105,8 +105,8 @@ package struct RelayBatch: ~Copyable {
             bytes: bytes.count..<bytes.count + size,
             ranges: ranges.count..<ranges.count + call.arguments.count,
             uses: first..<uses.count)
-        // A command in rounds that changes both sides (XREADGROUP) needs a step of its own, whose records enter the journal as one block.
-        guard member.kind != .rounds || writes == .none else {
+        // A command in phases that changes both sides (XREADGROUP) needs a step of its own, whose records enter the journal as one block.
+        guard member.kind != .phases || writes == .none else {
             uses.removeLast(indices.count)
             return false
         }

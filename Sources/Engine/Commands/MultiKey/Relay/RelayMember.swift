@@ -6,7 +6,7 @@ import Wire
 struct RelayMember {
     /// Which function of `RelayVisit` runs it.
     enum Kind: UInt8 {
-        case oneSide, listMove, setMove, firstPop, transfer, pairs, strings, algebra, oneSource, rounds
+        case oneSide, listMove, setMove, firstPop, transfer, pairs, strings, algebra, oneSource, phases
         /// The member has computed its result on the other side, and only has to store it.
         case store
 
@@ -23,7 +23,7 @@ struct RelayMember {
                     .zdiffstore, .zinter, .zintercard, .zinterstore, .zunion, .zunionstore:
                     .algebra
                 case .georadius, .georadiusbymember, .geosearchstore, .sort, .zrangestore: .oneSource
-                default: .rounds
+                default: .phases
                 }
         }
     }
@@ -83,7 +83,7 @@ struct RelayMember {
     var lacksRoom = false
     /// The memory that the value of a RENAME uses at its destination.
     var movedBytes = 0
-    /// Its place in `RelayVisit.writes` or `RelayVisit.rounds`.
+    /// Its place in `RelayVisit.writes` or `RelayVisit.phases`.
     var carried: Int32 = -1
     /// It has changed one side, and its next visit changes the other.
     var isHalfWritten = false

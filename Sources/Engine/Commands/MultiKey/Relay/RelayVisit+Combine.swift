@@ -2,7 +2,7 @@ import Keyspace
 import Wire
 
 // Commands that combine sources. One side copies its sources if they are small, and the other does what a single shard would.
-// Large sources go through the command's rounds (`Plan`).
+// Large sources go through the command's phases (`Plan`).
 extension RelayVisit {
     /// Reads the copies of a member's sources, in the order of its arguments. Each is a word that says what follows, and the bytes.
     private struct Copies {
@@ -58,7 +58,7 @@ extension RelayVisit {
             bytes += shard.value(of: id).byteCount
         }
         guard fits, bytes <= Self.copiedBytesMax else {
-            return try runRounds(&member, call, keys, on: &shard, effects: &effects)
+            return try runPhases(&member, call, keys, on: &shard, effects: &effects)
         }
         for index in sources.indices where sources[index].side == side {
             let id = shard.find(sources[index], of: call, call.reading)
@@ -164,7 +164,7 @@ extension RelayVisit {
     // MARK: Sets and sorted sets
 
     /// Intersections, unions and differences. The first side copies its sources for the second. If they are too large, the second side
-    /// copies its own for the first. If those are too large as well, the command runs in rounds.
+    /// copies its own for the first. If those are too large as well, the command runs in phases.
     mutating func combineSets(
         _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ parcel: RawSpan,
         on shard: inout Shard, effects: inout EffectLog
@@ -186,7 +186,7 @@ extension RelayVisit {
             }
             if try reachesLimit(request, sources, call, candidates: parcel, on: &shard) { return .done }
             let plan = Plan(SetAlgebra(request, hasLookedUp: true))
-            return try runRounds(&member, call, keys, plan, on: &shard, effects: &effects)
+            return try runPhases(&member, call, keys, plan, on: &shard, effects: &effects)
         }
         // A key counts as one hit or miss.
         let (mode, side) = (stage == .returned ? .peek : call.reading, side)
@@ -262,32 +262,32 @@ extension RelayVisit {
         return try finish(&member, with: writes, call, keys, on: &shard, effects: &effects)
     }
 
-    /// A member between the rounds of its `Plan`.
-    final class Rounds {
+    /// A member between the phases of its `Plan`.
+    final class Phases {
         fileprivate var plan: Plan
-        /// What the other side has read in this round.
+        /// What the other side has read in this phase.
         fileprivate var images: [(index: Int, image: KeyImage)]?
 
         fileprivate init(_ plan: Plan) { self.plan = plan }
     }
 
-    /// Any command that writes one key at most. The side that reads second decides, and reads first in the next round.
-    /// - Parameter plan: for a member that has no `Rounds` yet, in place of its command's usual one.
-    mutating func runRounds(
+    /// Any command that writes one key at most. The side that reads second decides, and reads first in the next phase.
+    /// - Parameter plan: for a member that has no `Phases` yet, in place of its command's usual one.
+    mutating func runPhases(
         _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ plan: Plan? = nil,
         on shard: inout Shard, effects: inout EffectLog
     ) throws(CommandError) -> Step {
         if member.carried < 0 {
-            (member.kind, member.carried) = (.rounds, Int32(rounds.count))
-            rounds.append(nil)
+            (member.kind, member.carried) = (.phases, Int32(phases.count))
+            phases.append(nil)
         }
-        let state = rounds[Int(member.carried)].take() ?? Rounds(plan ?? Plan(call, version: reply.version))
+        let state = phases[Int(member.carried)].take() ?? Phases(plan ?? Plan(call, version: reply.version))
         var own: [Int] = []
         for index in keys.indices where keys[index].side == side { own.append(keys[index].index) }
         while true {
             let read = state.plan.read(call, keys: own, replyRoom: reply.room, on: &shard, effects: &effects)
             guard var images = state.images.take() else {
-                (state.images, rounds[Int(member.carried)]) = (read, state)
+                (state.images, phases[Int(member.carried)]) = (read, state)
                 return .travel
             }
             images += read

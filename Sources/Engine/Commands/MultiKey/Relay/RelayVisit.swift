@@ -34,7 +34,7 @@ struct RelayVisit: ~Copyable {
     var leaving = ByteBuffer()
     /// The writes that are too large for `leaving`.
     var writes: [KeyWrite?] = []
-    var rounds: [Rounds?] = []
+    var phases: [Phases?] = []
     var movedBytes = (stored: 0, removed: 0)
     /// The arguments and the reply of `execute`.
     private var words = ByteBuffer()
@@ -48,7 +48,7 @@ struct RelayVisit: ~Copyable {
         if !limiters.isEmpty { limiters.removeAll(keepingCapacity: true) }
         if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
         if !writes.isEmpty { writes.removeAll(keepingCapacity: true) }
-        if !rounds.isEmpty { rounds.removeAll(keepingCapacity: true) }
+        if !phases.isEmpty { phases.removeAll(keepingCapacity: true) }
     }
 
     /// One visit of a member.
@@ -82,7 +82,7 @@ struct RelayVisit: ~Copyable {
             case .algebra: step = try combineSets(&member, call, keys, parcel, on: &shard, effects: &effects)
             case .oneSource: step = try storeFromSource(&member, call, keys, on: &shard, effects: &effects)
             case .store: try applyCarried(of: member, call, on: &shard, effects: &effects)
-            case .rounds: step = try runRounds(&member, call, keys, on: &shard, effects: &effects)
+            case .phases: step = try runPhases(&member, call, keys, on: &shard, effects: &effects)
             }
         } catch {
             reply.discard(from: place)

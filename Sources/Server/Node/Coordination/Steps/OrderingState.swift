@@ -37,7 +37,7 @@ package struct OrderingState: ~Copyable {
 
     /// Keeps a step that has just begun, if it is small, in place of the oldest.
     mutating func keepRecent(_ step: Step) {
-        guard step.isDoneInFirstRound, step.request.bytes.count <= Self.recentBytesMax else { return }
+        guard step.isDoneInFirstPhase, step.request.bytes.count <= Self.recentBytesMax else { return }
         if recent.isEmpty { recent = Array(repeating: nil, count: Self.recentMax) }
         recent[nextRecent] = step
         nextRecent = (nextRecent + 1) % Self.recentMax

@@ -5,7 +5,7 @@ import Journal
 import Keyspace
 import Reactor
 
-/// One shard's share of a step. Its core touches it during a round, and the origin between rounds.
+/// One shard's share of a step. Its core touches it during a phase, and the origin between phases.
 package final class Part: @unchecked Sendable {
     enum State {
         case waiting
@@ -21,7 +21,7 @@ package final class Part: @unchecked Sendable {
     /// Where the step stands among those that want its keys. Only this part's core touches these two.
     var place: Locks.Place?
     var state = State.waiting
-    /// This shard's batch of a locking wave or of a replica's round, and their replies. The origin takes them back when it replies.
+    /// This shard's batch of a locking wave or of a replica's phase, and their replies. The origin takes them back when it replies.
     var commands: HopBatch?
     /// `TimeHolds.mark` when it asked for its keys.
     var mark: UInt64 = 0
@@ -34,7 +34,7 @@ package final class Part: @unchecked Sendable {
     var images: [(index: Int, image: KeyImage)] = []
     /// What it has to write.
     var writes: [KeyWrite] = []
-    /// The error that it was refused with, or the first one of a replica's round.
+    /// The error that it was refused with, or the first one of a replica's phase.
     var error: String?
     /// Of a locking wave: the divided commands that have changed the shard.
     var changedBy: [Int] = []
@@ -47,7 +47,7 @@ package final class Part: @unchecked Sendable {
     /// Of an MSET: what its keys held before, and its share if there are keyspace events, until all shards have had room.
     var replaced: [Replaced] = []
     var announced: RequestCopy?
-    /// Bytes that came here from another shard, which removes them in the next round.
+    /// Bytes that came here from another shard, which removes them in the next phase.
     var bytesMoved = 0
     /// Who receives this core's writes, as of the moment when it got its keys; empty if they go into no block.
     var audience = Journal.Audience()

@@ -1,5 +1,5 @@
-/// What the parts of a step are told to do. All of them do one round before any does the next.
-enum Round: CaseIterable {
+/// What the parts of a step are told to do. All of them do one phase before any does the next.
+enum Phase: CaseIterable {
     /// Take the keys. Then do what needs neither the step's time nor another shard.
     case first
     /// Read at the step's time.
@@ -12,7 +12,7 @@ enum Round: CaseIterable {
     case undo
 }
 
-/// How a round has gone on one shard. The step goes by the greatest.
+/// How a phase has gone on one shard. The step goes by the greatest.
 enum Outcome: Comparable, CaseIterable {
     case done
     /// The part has to be read at the step's time, which it did not know.
@@ -50,7 +50,7 @@ enum Dependence: CaseIterable {
 /// A step leaves out what its `Dependence` does not need. Most are over after `first`.
 enum Stage: Equatable {
     /// So many parts have not answered, and the others have reported this.
-    case running(Round, awaited: Int, Outcome)
+    case running(Phase, awaited: Int, Outcome)
     case deciding
     case holding(Outcome)
     case over(Outcome)
@@ -65,7 +65,7 @@ enum Stage: Equatable {
     /// What the origin has to do.
     enum Next: Equatable {
         case wait
-        case run(Round)
+        case run(Phase)
         case decide
         case hold
         /// The parts have released their keys themselves.
@@ -87,16 +87,16 @@ enum Stage: Equatable {
     /// Nil, and no change, if the event cannot happen in this stage.
     mutating func handle(_ event: Event, _ dependence: Dependence, partCount: Int) -> Next? {
         let (stage, next): (Stage, Next)
-        func run(_ round: Round, _ outcome: Outcome = .done) -> (Stage, Next) {
-            (.running(round, awaited: partCount, outcome), .run(round))
+        func run(_ phase: Phase, _ outcome: Outcome = .done) -> (Stage, Next) {
+            (.running(phase, awaited: partCount, outcome), .run(phase))
         }
         switch (self, event) {
-        case (.running(let round, let awaited, let before), .answered(let outcome)) where awaited > 1:
-            (stage, next) = (.running(round, awaited: awaited - 1, max(before, outcome)), .wait)
-        case (.running(let round, _, let before), .answered(let last)):
+        case (.running(let phase, let awaited, let before), .answered(let outcome)) where awaited > 1:
+            (stage, next) = (.running(phase, awaited: awaited - 1, max(before, outcome)), .wait)
+        case (.running(let phase, _, let before), .answered(let last)):
             let outcome = max(before, last)
             (stage, next) =
-                switch (round, outcome, dependence) {
+                switch (phase, outcome, dependence) {
                 case (.apply, _, _), (.undo, _, _), (_, _, .alone): (.over(outcome), .reply)
                 case (_, .unwanted, _): (.over(outcome), .release)
                 case (_, _, .held): (.holding(outcome), .hold)

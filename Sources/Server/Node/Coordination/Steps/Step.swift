@@ -8,7 +8,7 @@ import Wire
 
 /// What the cores of a step say to each other.
 enum StepMessage {
-    case run(Round)
+    case run(Phase)
     case answer(Outcome)
     case release
     /// Between the two sides of a `RelayBatch`: the sender holds its keys; and it is the receiver's turn.
@@ -16,17 +16,17 @@ enum StepMessage {
     case visit
 }
 
-/// Work on several shards that everybody sees as one instant. It locks its keys on all of them in one order, runs rounds, and releases them.
+/// Work on several shards that everybody sees as one instant. It locks its keys on all of them in one order, runs phases, and releases them.
 ///
 /// Shared: it travels between cores inside messages. The origin changes it only while no part is at work.
 ///
 ///     origin                                   each shard
 ///       │ ── run(first), behind a fence ────────▶│  queues for the keys; then does what it can alone
 ///       │ ◀──────────────────────────── answer ──│
-///       │ ── further rounds, as `Stage` says ───▶│
+///       │ ── further phases, as `Stage` says ───▶│
 ///       │ ◀──────────────────────────── answer ──│
 ///       ▼ reply
-///       │ ── release ───────────────────────────▶│  unless the last round has released the keys
+///       │ ── release ───────────────────────────▶│  unless the last phase has released the keys
 ///
 /// While the journal has a consumer, the shards keep their keys until the origin has appended the step's block.
 ///
@@ -60,7 +60,7 @@ package final class Step: @unchecked Sendable {
     /// What it has written, on its way to the journal, and who receives that. The audience is known when all parts have their keys.
     let block = JournalBlock()
     var audience = Journal.Audience()
-    /// The step that holds the keys already, and whose block takes the effects. Set before the first round.
+    /// The step that holds the keys already, and whose block takes the effects. Set before the first phase.
     var parent: Step?
     /// Set by the first part that does what cannot be taken back, or that refuses.
     private let fate = Atomic<UInt8>(0)
@@ -93,9 +93,9 @@ package final class Step: @unchecked Sendable {
 
     var resultWindow: Int { parts.reduce(.max) { min($0, $1.resultWindow) } }
     var hasBlock: Bool { !audience.isEmpty }
-    var isDoneInFirstRound: Bool { dependence == .alone || dependence == .independent }
-    /// It will read after its first round, so nothing may expire in between.
-    var stopsExpiry: Bool { !isTimed && !isDoneInFirstRound }
+    var isDoneInFirstPhase: Bool { dependence == .alone || dependence == .independent }
+    /// It will read after its first phase, so nothing may expire in between.
+    var stopsExpiry: Bool { !isTimed && !isDoneInFirstPhase }
 
     /// The time at which a part that has its keys works.
     func now(of part: Part) -> UnixMillis { isTimed ? now : part.looked }

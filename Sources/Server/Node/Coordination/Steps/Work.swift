@@ -14,7 +14,7 @@ enum Work {
     /// Each shard runs its batch of a wave (`Part.commands`), and keeps the keys.
     case wave(LockingWave)
     /// A replica's form of such a wave: each shard takes its shares out of the primary's frames.
-    case round(ApplyRound)
+    case applying(ApplyPhase)
     /// The origin runs a transaction or scripts while the keys are held.
     case hold(Hold)
     /// Closures of Node: a snapshot point, MIGRATE. With `keepsKeys` the step goes on until the origin lets go.
@@ -43,7 +43,7 @@ enum Work {
         let independent = partCount == 1 ? Dependence.alone : .independent
         switch self {
         case .wave(let wave): if partCount == 1 || !wave.awaitsAllLocks { return independent }
-        case .round: return independent
+        case .applying: return independent
         case .planned: return .planned
         case .hold, .task(_, keepsKeys: true): return .held
         case .relay, .task: break
@@ -58,7 +58,7 @@ enum Work {
         case .planned(_, let planning): planning.retried == nil
         case .hold(let hold):
             hold.transaction.map { !$0.isReplayed && !$0.changesNode } ?? (hold.script != nil)
-        case .round, .task: false
+        case .applying, .task: false
         }
     }
 
@@ -79,7 +79,7 @@ struct StepCommand {
     }
 }
 
-/// A planned command between its rounds. Only the origin changes it, while no part is at work.
+/// A planned command between its phases. Only the origin changes it, while no part is at work.
 final class Planning {
     var plan: Plan
     var reply: [UInt8] = []

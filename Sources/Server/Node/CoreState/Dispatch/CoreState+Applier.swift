@@ -49,13 +49,13 @@ extension CoreState {
 
     // MARK: Frames
 
-    /// Executes this core's records of a round straight from their frames.
-    package mutating func apply(_ round: ApplyRound, _ index: ConnectionIndex) {
-        if round.isAtomic, canApplyAsStep(round) { return beginStep(for: round, index) }
+    /// Executes this core's records of a phase straight from their frames.
+    package mutating func apply(_ phase: ApplyPhase, _ index: ConnectionIndex) {
+        if phase.isAtomic, canApplyAsStep(phase) { return beginStep(for: phase, index) }
         // What cannot be executed at once, and everything behind it, runs like a client's pipeline.
-        var queuedDatabase = round.isSerial || round.isAtomic ? clients.connections[index].database.number : nil
-        for part in round.parts {
-            var records = (round.isAtomic ? Array(part.step.records) : round.records(of: part, on: base.id.index))[
+        var queuedDatabase = phase.isSerial || phase.isAtomic ? clients.connections[index].database.number : nil
+        for part in phase.parts {
+            var records = (phase.isAtomic ? Array(part.step.records) : phase.records(of: part, on: base.id.index))[
                 ...]
             if queuedDatabase == nil, !execute(&records, of: part, index) {
                 queuedDatabase = clients.connections[index].database.number
@@ -65,12 +65,12 @@ extension CoreState {
             }
         }
         if queuedDatabase != nil { clients.goOn(index) }
-        if let outcome = takeOutcome(ofApplier: index) { withReplication { $0.roundApplied(outcome, &$1) } }
+        if let outcome = takeOutcome(ofApplier: index) { withReplication { $0.phaseApplied(outcome, &$1) } }
     }
 
     /// Executes records and removes them. Returns false if the applier has to wait.
     private mutating func execute(
-        _ records: inout ArraySlice<Int>, of part: ApplyRound.Part, _ index: ConnectionIndex
+        _ records: inout ArraySlice<Int>, of part: ApplyPhase.Part, _ index: ConnectionIndex
     )
         -> Bool
     {
@@ -124,7 +124,7 @@ extension CoreState {
 
     /// Adds records to the applier's query buffer, which ends in `first`. Returns the database that it ends in then.
     private mutating func queue(
-        _ records: ArraySlice<Int>, of part: ApplyRound.Part, in first: Int, _ index: ConnectionIndex
+        _ records: ArraySlice<Int>, of part: ApplyPhase.Part, in first: Int, _ index: ConnectionIndex
     ) -> Int {
         let array = part.frame.bytes
         let bytes = array.span.raw
@@ -155,35 +155,35 @@ extension CoreState {
         clients.carry(select.buffer.bytes, for: index)
     }
 
-    // MARK: Atomic rounds
+    // MARK: Atomic phases
 
     /// Monitors and limits of the replica's own have to see each command where its connection is. And messages keep their place
     /// among the pushes that writes cause.
-    private func canApplyAsStep(_ round: ApplyRound) -> Bool {
+    private func canApplyAsStep(_ phase: ApplyPhase) -> Bool {
         monitors.isEmpty && base.tuning.maxMemory == 0
-            && (!own.writesCausePushes || round.parts.allSatisfy(\.step.messages.isEmpty))
+            && (!own.writesCausePushes || phase.parts.allSatisfy(\.step.messages.isEmpty))
     }
 
-    private mutating func beginStep(for round: ApplyRound, _ index: ConnectionIndex) {
-        let cores = round.cores.isEmpty ? [base.id] : round.cores.sorted().map { CoreID($0) }
+    private mutating func beginStep(for phase: ApplyPhase, _ index: ConnectionIndex) {
+        let cores = phase.cores.isEmpty ? [base.id] : phase.cores.sorted().map { CoreID($0) }
         let parts = cores.map { Part(core: $0, keyIndices: nil, commands: base.outbox.emptyBatch()) }
         launch(
             Step(
-                .round(round), flags: .replays, parts: parts, isWrite: true, origin: base.id, at: base.now,
+                .applying(phase), flags: .replays, parts: parts, isWrite: true, origin: base.id, at: base.now,
                 answering: (clients.connections[index].socket, clients.awaitPlace(index), .v2)))
     }
 
-    /// On each core of the round, before it asks for its keys: copies its shares out of the frames.
-    mutating func takeShares(of round: ApplyRound, for part: Part, _ step: Step) {
-        guard let batch = part.commands else { preconditionFailure("a part of a round has a batch") }
-        for piece in round.parts {
-            let records = round.records(of: piece, on: base.id.index)
+    /// On each core of the phase, before it asks for its keys: copies its shares out of the frames.
+    mutating func takeShares(of phase: ApplyPhase, for part: Part, _ step: Step) {
+        guard let batch = part.commands else { preconditionFailure("a part of a phase has a batch") }
+        for piece in phase.parts {
+            let records = phase.records(of: piece, on: base.id.index)
             takeShares(records, of: piece, from: step.client.socket, into: &batch.body)
         }
     }
 
     private mutating func takeShares(
-        _ records: [Int], of piece: ApplyRound.Part, from applier: SocketID, into shares: inout HopBatch.Body
+        _ records: [Int], of piece: ApplyPhase.Part, from applier: SocketID, into shares: inout HopBatch.Body
     ) {
         let (bytes, ranges) = (piece.frame.bytes, piece.frame.arguments)
         for number in records {
@@ -220,16 +220,16 @@ extension CoreState {
     }
 
     mutating func applyShares(of part: Part) {
-        guard let batch = part.commands else { preconditionFailure("a part of a round has a batch") }
+        guard let batch = part.commands else { preconditionFailure("a part of a phase has a batch") }
         if snapshots.isWalking { weighHeld() }
         executeAsOne(at: base.clock.time) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) }
         part.error = ReplyScan.firstError(in: batch.body.replies.buffer.bytes)
     }
 
     /// On the first core, when all have applied their shares. The applier's reply is the first error, or empty.
-    mutating func conclude(_ round: ApplyRound, _ step: Step) {
+    mutating func conclude(_ phase: ApplyPhase, _ step: Step) {
         for part in step.parts { if let batch = part.commands.take() { base.outbox.recycle(batch) } }
-        for piece in round.parts {
+        for piece in phase.parts {
             let (bytes, ranges) = (piece.frame.bytes, piece.frame.arguments)
             for number in piece.step.messages {
                 let record = piece.frame.records[number]

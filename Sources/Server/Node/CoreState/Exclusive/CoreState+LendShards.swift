@@ -125,16 +125,16 @@ extension CoreState {
             }
     }
 
-    /// Runs all rounds of a step at once, in place of its messages.
+    /// Runs all phases of a step at once, in place of its messages.
     @inline(never)
     mutating func runOnLoans(_ step: Step) {
         if step.isWrite { base.node.multiWrites.begin(on: base.id) }
         for part in step.parts { own.joinBlock(of: step, part) }
         (step.audience, step.isTimed) = (step.parts[0].audience, true)
         var next = Stage.Next.run(.first)
-        while case .run(let round) = next {
+        while case .run(let phase) = next {
             for part in step.parts {
-                let outcome = withShard(of: part.core) { $0.run(round, part, of: step) }
+                let outcome = withShard(of: part.core) { $0.run(phase, part, of: step) }
                 next = step.handle(.answered(outcome), on: base.id)
             }
             if next == .decide { next = step.handle(.decided(writers: decide(step)), on: base.id) }

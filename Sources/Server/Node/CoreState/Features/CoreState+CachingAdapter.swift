@@ -78,7 +78,7 @@ extension CoreState {
         while !caching.actions.isEmpty, let action = caching.actions.next() {
             switch perform(action, deliver: { $0.receiveCaching($1) }) {
             case .sendFirst(let message, let core):
-                let call = ControlCall(origin: base.id, round: 0, core: core) { $0.receiveCaching(message) }
+                let call = ControlCall(origin: base.id, question: 0, core: core) { $0.receiveCaching(message) }
                 base.outbox.postFirst(.control(call), to: core)
                 base.office.needsFence = true
             case .invalidate(let notices):

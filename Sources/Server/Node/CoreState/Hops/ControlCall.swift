@@ -10,7 +10,7 @@ import Wire
 /// Owned by one core at a time, like a batch.
 final class ControlCall: @unchecked Sendable {
     let origin: CoreID
-    let round: UInt64
+    let question: UInt64
     let core: CoreID
     let body: @Sendable (inout CoreState) -> any Sendable
     /// Nil on its way to `core`.
@@ -19,11 +19,11 @@ final class ControlCall: @unchecked Sendable {
     var cycles: UInt64 = 0
 
     init(
-        origin: CoreID, round: UInt64, core: CoreID,
+        origin: CoreID, question: UInt64, core: CoreID,
         body: @escaping @Sendable (inout CoreState) -> any Sendable
     ) {
         self.origin = origin
-        self.round = round
+        self.question = question
         self.core = core
         self.body = body
     }
@@ -32,7 +32,7 @@ final class ControlCall: @unchecked Sendable {
 /// What a core has asked of all cores, beside the data path.
 package struct ControlState {
     /// One question.
-    struct Round {
+    struct Question {
         var answers: [(any Sendable)?]
         var awaited: Int
         /// The most that a core has spent on it.
@@ -54,8 +54,8 @@ package struct ControlState {
         var command: (index: StatIndex, id: CommandID, request: RequestCopy)?
     }
 
-    var rounds: [UInt64: Round] = [:]
-    var roundCount: UInt64 = 0
+    var questions: [UInt64: Question] = [:]
+    var questionCount: UInt64 = 0
     var clients: [UInt64: Client] = [:]
     var clientCount: UInt64 = 0
     package var change = NodeChange()
@@ -75,11 +75,11 @@ extension CoreState {
         then finish: @escaping @Sendable (inout CoreState, [Answer]) -> Void
     ) {
         let cores = cores ?? (0..<base.coreCount).map { CoreID($0) }
-        let round = openRound(awaiting: cores.count, for: client) { state, answers in
+        let question = openQuestion(awaiting: cores.count, for: client) { state, answers in
             finish(&state, answers.compactMap { $0.flatMap { $0 as? Answer } })
         }
         for core in cores {
-            let call = ControlCall(origin: base.id, round: round, core: core) { body(&$0) }
+            let call = ControlCall(origin: base.id, question: question, core: core) { body(&$0) }
             base.outbox.post(.control(call), to: call.core)
         }
     }
@@ -93,7 +93,7 @@ extension CoreState {
         beginStepOnAllShards(step, finish: finish)
     }
 
-    /// Begins a step when every core has handled the mail that any core had sent to it before this call. In two rounds:
+    /// Begins a step when every core has handled the mail that any core had sent to it before this call. In two questions:
     ///
     /// 1. Each core ends its turn with a fence, which has an envelope for every core that has had requests from it since its last fence
     ///    (`PostOffice`, rule 1). Its answer is behind the same fence, so with the last answer all those fences are complete.
@@ -107,14 +107,14 @@ extension CoreState {
         }
     }
 
-    private mutating func openRound(
+    private mutating func openQuestion(
         awaiting count: Int, for client: UInt64,
         finish: @escaping @Sendable (inout CoreState, [(any Sendable)?]) -> Void
     ) -> UInt64 {
-        control.roundCount += 1
-        control.rounds[control.roundCount] = ControlState.Round(
+        control.questionCount += 1
+        control.questions[control.questionCount] = ControlState.Question(
             answers: Array(repeating: nil, count: base.coreCount), awaited: count, client: client, finish: finish)
-        return control.roundCount
+        return control.questionCount
     }
 
     /// Another core asks.
@@ -123,18 +123,18 @@ extension CoreState {
         precondition(call.core == base.id, "a control call runs on the core that it names")
         call.answer = .some(call.body(&self))
         call.cycles = Cycles.now() &- began
-        if call.round != 0 { base.outbox.post(.control(call), to: call.origin) }
+        if call.question != 0 { base.outbox.post(.control(call), to: call.origin) }
     }
 
     /// A core has answered.
     mutating func finish(_ call: ControlCall) {
-        guard var round = control.rounds.removeValue(forKey: call.round) else { return }
-        round.answers[call.core.index] = call.answer
-        round.cycles = max(round.cycles, call.cycles)
-        round.awaited -= 1
-        guard round.awaited == 0 else { return control.rounds[call.round] = round }
-        control.clients[round.client]?.cycles += round.cycles
-        round.finish(&self, round.answers)
+        guard var question = control.questions.removeValue(forKey: call.question) else { return }
+        question.answers[call.core.index] = call.answer
+        question.cycles = max(question.cycles, call.cycles)
+        question.awaited -= 1
+        guard question.awaited == 0 else { return control.questions[call.question] = question }
+        control.clients[question.client]?.cycles += question.cycles
+        question.finish(&self, question.answers)
     }
 
     // MARK: For a client, whose later commands wait, so that they see what this one has changed

@@ -3,21 +3,21 @@ import Hooks
 import Service
 import Wire
 
-// What a round of a step does to one shard, and how the origin makes the reply of the parts' results.
+// What a phase of a step does to one shard, and how the origin makes the reply of the parts' results.
 extension CoreState {
     /// On the shard's owner, or on the core that has borrowed the shard.
-    mutating func run(_ round: Round, _ part: Part, of step: Step) -> Outcome {
+    mutating func run(_ phase: Phase, _ part: Part, of step: Step) -> Outcome {
         chooseExpiryView(for: step.flags)
         own.beginCollecting(for: part, base)
         defer { own.endCollecting(for: step, base) }
         switch step.work {
-        case .planned(let command, let planning): return run(round, part, command, planning, of: step)
-        case .wave(let wave): return run(round, part, wave, of: step)
-        case .round: applyShares(of: part)
+        case .planned(let command, let planning): return run(phase, part, command, planning, of: step)
+        case .wave(let wave): return run(phase, part, wave, of: step)
+        case .applying: applyShares(of: part)
         case .hold(let hold):
             if let transaction = hold.transaction, isAborted(transaction) { return .aborted }
-        case .task(let task, _): if round == .first { performTask(StepTask.of(task).body) }
-        case .relay: preconditionFailure("a relay has visits, not rounds")
+        case .task(let task, _): if phase == .first { performTask(StepTask.of(task).body) }
+        case .relay: preconditionFailure("a relay has visits, not phases")
         }
         return .done
     }
@@ -35,13 +35,13 @@ extension CoreState {
     // Only storing shows whether a shard has room for its share. So each keeps what the keys held before, and all give that back if one
     // of them has had no room.
 
-    mutating func run(_ round: Round, _ part: Part, ofMSET body: borrowing HopBatch.Body, _ step: Step)
+    mutating func run(_ phase: Phase, _ part: Part, ofMSET body: borrowing HopBatch.Body, _ step: Step)
         -> Outcome
     {
         let time = step.time.moved(to: step.now(of: part))
         let request = body.requests[0]
         let share = request.call(body.arguments(of: request), at: time, base.tuning)
-        guard round == .first else {
+        guard phase == .first else {
             MultiKey.takeBackPairs(exchange(&part.replaced, with: []), of: share, on: &own.shard)
             return .done
         }
@@ -78,11 +78,11 @@ extension CoreState {
     // MARK: Planned commands
 
     private mutating func run(
-        _ round: Round, _ part: Part, _ command: StepCommand, _ planning: Planning, of step: Step
+        _ phase: Phase, _ part: Part, _ command: StepCommand, _ planning: Planning, of step: Step
     ) -> Outcome {
         let request = step.request
         let whole = base.call(command, request.arguments, of: step)
-        switch round {
+        switch phase {
         case .first where !step.isTimed: return .needsTime
         case .first, .read:
             let keys =
@@ -136,7 +136,7 @@ extension CoreState {
     }
 
 
-    /// All keys have been read: the origin decides what to write where. Returns how many parts write, or nil for another round.
+    /// All keys have been read: the origin decides what to write where. Returns how many parts write, or nil for another phase.
     mutating func decide(_ step: Step) -> Int? {
         guard case .planned(let command, let planning) = step.work else {
             preconditionFailure("only a planned command is decided")
@@ -181,7 +181,7 @@ extension CoreState {
             // A side may still have it in its queues, so it is not reused.
             return refuseMembers(of: relay, with: error)
         case .wave(let wave): return answer(wave, of: step)
-        case .round(let round): return conclude(round, step)
+        case .applying(let phase): return conclude(phase, step)
         case .planned(let command, let planning):
             let moved = step.parts.reduce(0) { $0 + $1.bytesMoved }
             if moved > 0 { base.node.memory.endMove(of: moved) }

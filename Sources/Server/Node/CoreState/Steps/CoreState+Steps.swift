@@ -8,7 +8,7 @@ extension CoreState {
         case .run(.first): queue(step)
         case .run where step.part(of: base.id).state == .refused:
             base.outbox.post(.step(.answer(.done), step), to: step.origin)
-        case .run(let round): run(round, of: step)
+        case .run(let phase): run(phase, of: step)
         case .answer(let outcome): follow(answer: outcome, of: step)
         case .release:
             let part = step.part(of: base.id)
@@ -31,7 +31,7 @@ extension CoreState {
             if case .task(let task, _) = step.work { StepTask.of(task).whileHeld(&self) }
             base.settleTime(of: step)
             // Some time may have passed since the first core looked at what is watched there.
-            if !step.isDoneInFirstRound, step.work.transaction?.watched.hasExpired(at: step.now) == true {
+            if !step.isDoneInFirstPhase, step.work.transaction?.watched.hasExpired(at: step.now) == true {
                 outcome = max(outcome, .aborted)
             }
         }
@@ -41,7 +41,7 @@ extension CoreState {
     private mutating func follow(_ next: Stage.Next, of step: Step) {
         switch next {
         case .wait: break
-        case .run(let round): base.tell(step, .run(round))
+        case .run(let phase): base.tell(step, .run(phase))
         case .decide: follow(step.handle(.decided(writers: decide(step)), on: base.id), of: step)
         case .hold: if let hold = step.work.hold { begin(hold, of: step) } else { reply(to: step) }
         case .reply, .replyAndRelease:
@@ -75,7 +75,7 @@ extension CoreState {
     private mutating func queue(_ step: Step) {
         let part = step.part(of: base.id)
         precondition(part.state == .waiting && part.place == nil, "a part asks for its keys once")
-        if case .round(let round) = step.work { takeShares(of: round, for: part, step) }
+        if case .applying(let phase) = step.work { takeShares(of: phase, for: part, step) }
         base.queueTime(of: part, step)
         guard base.takesLocks(step) else { return arrive(step) }
         var list = own.borrowKeys()
@@ -105,17 +105,17 @@ extension CoreState {
         run(.first, of: step)
     }
 
-    private mutating func run(_ round: Round, of step: Step) {
+    private mutating func run(_ phase: Phase, of step: Step) {
         let part = step.part(of: base.id)
         precondition(part.state == .holding, "a part runs while it holds its keys")
         own.attributeWrites(to: step.client.socket, on: step.origin)
         let began = Cycles.now()
-        let isRefused = round == .first && step.work.writesAtOnce && step.settle(.runs) == .isRefused
-        let outcome = isRefused ? .busy : run(round, part, of: step)
+        let isRefused = phase == .first && step.work.writesAtOnce && step.settle(.runs) == .isRefused
+        let outcome = isRefused ? .busy : run(phase, part, of: step)
         part.cycles &+= Cycles.now() &- began
         own.endAttribution()
         base.outbox.post(.step(.answer(outcome), step), to: step.origin)
-        if round == .apply || round == .undo, !step.hasBlock { release(step) }
+        if phase == .apply || phase == .undo, !step.hasBlock { release(step) }
     }
 
     /// Frees the step's keys here, and serves those who have waited for them.
@@ -165,7 +165,7 @@ extension CoreState {
         serveDeferredWaiters()
     }
 
-    // MARK: A relay, whose sides need no origin between their rounds
+    // MARK: A relay, whose sides need no origin between their phases
 
 
     private mutating func announceSide(of step: Step) {

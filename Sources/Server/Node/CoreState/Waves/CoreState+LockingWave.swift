@@ -101,15 +101,15 @@ extension CoreState {
 
     // MARK: On the cores that own its keys
 
-    mutating func run(_ round: Round, _ part: Part, _ wave: LockingWave, of step: Step) -> Outcome {
+    mutating func run(_ phase: Phase, _ part: Part, _ wave: LockingWave, of step: Step) -> Outcome {
         guard let batch = part.commands else { preconditionFailure("a part of a wave has its batch") }
-        if round == .first, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
-        if wave.storesForNow { return run(round, part, ofMSET: batch.body, step) }
-        guard round == (step.isDoneInFirstRound ? .first : .apply) else { return .done }
+        if phase == .first, let transaction = wave.transaction, isAborted(transaction) { return .aborted }
+        if wave.storesForNow { return run(phase, part, ofMSET: batch.body, step) }
+        guard phase == (step.isDoneInFirstPhase ? .first : .apply) else { return .done }
         let stopped =
             step.flags.contains(.holdsKeys)
             ? base.clock.stop(at: step.time) : base.clock.stop(at: wave.isReplayed ? base.now : step.now(of: part))
-        batch.body.lateMillisOfShares = step.isDoneInFirstRound ? 0 : step.time.lateMillis
+        batch.body.lateMillisOfShares = step.isDoneInFirstPhase ? 0 : step.time.lateMillis
         // A wave of one command may run on a borrowed shard.
         batch.body.mayLend = wave.command == nil
         let isLeftToOrigin = wave.isVerbatim && own.effects.isOn && !part.audience.isEmpty
