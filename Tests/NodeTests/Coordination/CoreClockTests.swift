@@ -66,7 +66,7 @@ import Testing
 
     @Test func holdsAndTheirCountEndTogether() {
         let grid = MailGrid(coreCount: 1)
-        var holds = TimeHolds(inbox: grid.inboxes[0])
+        var holds = ExpiryPins(inbox: grid.inboxes[0])
         let first = holds.begin(at: Self.millis(10), isFenced: true)
         let mark = holds.mark
         let unfenced = holds.begin(at: Self.millis(15), isFenced: false)

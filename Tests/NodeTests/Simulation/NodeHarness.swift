@@ -65,7 +65,7 @@ final class NodeHarness {
     deinit {
         for core in 0..<cores.count {
             for index in cores[core].state.clients.connections.indices {
-                cores[core].state.clients.connections[index].hold?.step = nil
+                cores[core].state.clients.connections[index].heldLocks?.step = nil
             }
         }
     }

@@ -15,7 +15,7 @@ extension Clients {
     /// It goes on without the connection, or is over.
     mutating func detachTransaction(_ index: ConnectionIndex) {
         connections[index].flags.subtract([.inTransaction, .awaitsWatch])
-        (connections[index].transaction, connections[index].hold) = (nil, nil)
+        (connections[index].transaction, connections[index].heldLocks) = (nil, nil)
     }
 
     /// ASKING holds for one request, whatever becomes of it.
@@ -37,6 +37,6 @@ extension Clients {
 
     /// What a client watches: nothing once it has said EXEC.
     package func watched(_ index: ConnectionIndex) -> WatchList {
-        (connections[index].hold == nil ? connections[index].transaction?.watched : nil) ?? WatchList()
+        (connections[index].heldLocks == nil ? connections[index].transaction?.watched : nil) ?? WatchList()
     }
 }

@@ -62,7 +62,7 @@ package struct Connection: ~Copyable {
     /// What it has queued or watches.
     package var transaction: Transaction?
     /// The keys of its transaction, from EXEC on; of the script client, those of its script.
-    package var hold: Hold?
+    package var heldLocks: HeldLocks?
     package var memcached: MemcachedClient?
     /// Nil for the default user.
     var user: User?

@@ -34,7 +34,7 @@ extension CoreBase {
     /// Not a command of a transaction: that holds the keys already.
     func takesLocks(_ step: Step) -> Bool {
         tuning.ordersMultiShardCalls && !step.flags.contains(.holdsKeys)
-            || step.work.hold?.runsScripts == true
+            || step.work.heldLocks?.runsScripts == true
     }
 
     func division(of call: borrowing Call, _ profile: CommandProfile) -> Division {

@@ -62,7 +62,7 @@ extension CoreBase {
         part.mark = expiryPins.mark
         guard hasFenceTime(step) else { return }
         (part.looked, part.hasFenceTime) = (now, true)
-        part.timeHold = expiryPins.begin(at: now, isFenced: true)
+        part.expiryPin = expiryPins.begin(at: now, isFenced: true)
     }
 
     /// A part has got its keys.
@@ -74,8 +74,8 @@ extension CoreBase {
             fixTime(of: step, at: time)
         }
         part.looked = step.isTimed ? step.now : now
-        if stopsExpiry { part.timeHold = expiryPins.begin(at: part.looked, isFenced: false) }
-        if step.parts.count == 1, step.work.hold == nil, part.commands == nil, !step.isTimed {
+        if stopsExpiry { part.expiryPin = expiryPins.begin(at: part.looked, isFenced: false) }
+        if step.parts.count == 1, step.work.heldLocks == nil, part.commands == nil, !step.isTimed {
             fixTime(of: step, at: part.looked)
         }
     }

@@ -26,7 +26,7 @@ package struct CoreBase: ~Copyable {
     /// Read right after each turn's wait, and again whenever a millisecond has passed (`followTime`).
     package var clock = CoreClock()
     package var instant = Instant(nanoseconds: 0)
-    var expiryPins: TimeHolds
+    var expiryPins: ExpiryPins
     package var background = BackgroundState()
     package var slice: TurnSlice
     var outbox: Outbox
@@ -51,7 +51,7 @@ init(id: CoreID, node: NodeContext, tuning: CoreTuning) {
         statistics = CoreStatistics()
         outbox = Outbox(id: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
-        expiryPins = TimeHolds(inbox: node.mail.inboxes[id.index])
+        expiryPins = ExpiryPins(inbox: node.mail.inboxes[id.index])
 }
 
     /// For lines that the operator reads.

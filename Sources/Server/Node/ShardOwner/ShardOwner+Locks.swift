@@ -37,7 +37,7 @@ extension ShardOwner {
         let single = base.outbox.smallBatch(for: origin)
         if body.requests[index].asker.isShare {
             single.waveTime = base.now
-            single.timeHold = base.expiryPins.begin(at: base.now, isFenced: true)
+            single.expiryPin = base.expiryPins.begin(at: base.now, isFenced: true)
         }
         single.body.take(index, from: &body)
         setAside(single, keys, &base)

@@ -47,7 +47,7 @@ extension CoreState {
         }
         let (copy, database, caller) = (RequestCopy(call.arguments), call.database, clients.connections[index].socket)
         let corePort = clients.endpoint(of: index, base)?.index
-        if let holder = clients.connections[index].hold?.step, call.flags.contains(.holdsKeys) {
+        if let holder = clients.connections[index].heldLocks?.step, call.flags.contains(.holdsKeys) {
             own.beginCollecting(for: holder.part(of: base.id), base)
             let reply = apply(change, copy, in: database, corePort: corePort)
             own.endCollecting(for: holder, base)

@@ -62,7 +62,7 @@ extension CoreState {
         {
             return false
         }
-        return clients.connections[client.index].hold != nil || clients.connections[client.index].flags.contains(.resuming)
+        return clients.connections[client.index].heldLocks != nil || clients.connections[client.index].flags.contains(.resuming)
     }
 
     private mutating func endNodeChange() {

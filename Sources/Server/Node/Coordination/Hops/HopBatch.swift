@@ -33,8 +33,8 @@ package final class HopBatch: @unchecked Sendable {
     @safe @exclusivity(unchecked) var timeOfHolders: RequestTime?
     /// Of a share that waits for a lock: the time of its wave.
     var waveTime: UnixMillis?
-    var timeHold: TimeHold?
-    /// Of any request that waits for a lock: `TimeHolds.mark` when it began to.
+    var expiryPin: ExpiryPin?
+    /// Of any request that waits for a lock: `ExpiryPins.mark` when it began to.
     var mark: UInt64 = 0
 
     init(origin: CoreID) {

@@ -36,7 +36,7 @@ struct Inbox: @unchecked Sendable {
     }
 
     /// How much is ordered behind the steps that hold keys here, and may have an earlier time or effects on other shards: fenced
-    /// envelopes, fenced `TimeHolds`, and one for all that waits for the whole shard.
+    /// envelopes, fenced `ExpiryPins`, and one for all that waits for the whole shard.
     var fencedCount: Int { unsafe line.pointee.fencedCount.load(ordering: .sequentiallyConsistent) }
 
     func countFenced(_ change: Int) {

@@ -324,7 +324,7 @@ struct Outbox: ~Copyable {
 
     /// Keeps a batch whose replies have been delivered, for reuse.
     mutating func recycle(_ batch: HopBatch) {
-        assert(batch.timeHold == nil && batch.waveTime == nil, "a batch that has waited has ended its wait")
+        assert(batch.expiryPin == nil && batch.waveTime == nil, "a batch that has waited has ended its wait")
         batch.timeOfHolders = nil
         batch.body.reset()
         let capacity = batch.body.capacity

@@ -23,13 +23,13 @@ package final class Part: @unchecked Sendable {
     var state = State.waiting
     /// This shard's batch of a locking wave or of a replica's phase, and their replies. The origin takes them back when it replies.
     var commands: HopBatch?
-    /// `TimeHolds.mark` when it asked for its keys.
+    /// `ExpiryPins.mark` when it asked for its keys.
     var mark: UInt64 = 0
     /// The time of the step's fence. Without one, when it got its keys.
     var looked = UnixMillis(rawValue: 0)
     var hasFenceTime = false
     /// Keeps the shard's keys from expiring after `looked`, until the part releases its own.
-    var timeHold: TimeHold?
+    var expiryPin: ExpiryPin?
     /// What a planned command has read, by the index of a key.
     var images: [(index: Int, image: KeyImage)] = []
     /// What it has to write.

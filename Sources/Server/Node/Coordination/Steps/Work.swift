@@ -16,12 +16,12 @@ enum Work {
     /// A replica's form of such a wave: each shard takes its shares out of the primary's frames.
     case applying(ApplyPhase)
     /// The origin runs a transaction or scripts while the keys are held.
-    case hold(Hold)
+    case hold(HeldLocks)
     /// Closures of Node: a snapshot point, MIGRATE. With `keepsKeys` the step goes on until the origin lets go.
     case task(AnyObject, keepsKeys: Bool)
 
     var relay: RelayWork? { if case .relay(let relay) = self { relay } else { nil } }
-    var hold: Hold? { if case .hold(let hold) = self { hold } else { nil } }
+    var heldLocks: HeldLocks? { if case .hold(let hold) = self { hold } else { nil } }
 
     var command: StepCommand? {
         switch self {
@@ -94,7 +94,7 @@ final class Planning {
 /// Keys that are held for a transaction or for scripts. Other cores read only `transaction`.
 ///
 /// Scripts and transactions that run in one exclusive step each have their own, with the same `step`.
-package final class Hold {
+package final class HeldLocks {
     /// Nil for scripts outside MULTI.
     let transaction: Transaction?
     /// The shards that are held whole, if it `runsScripts`.

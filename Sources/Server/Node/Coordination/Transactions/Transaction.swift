@@ -10,7 +10,7 @@ import Wire
 /// the other cores read what is watched, and nobody changes that while they do.
 ///
 /// Where each command has one owner or divides by key, every shard gets its shares in one message, and executes them at once
-/// (`execDivided`). Otherwise a step holds all keys of the commands and those that are watched (`Hold`), and the connection executes the
+/// (`execDivided`). Otherwise a step holds all keys of the commands and those that are watched (`HeldLocks`), and the connection executes the
 /// commands like any others, except that they pass their own locks.
 package final class Transaction: @unchecked Sendable {
     /// What becomes of the connection afterwards.

@@ -6,7 +6,7 @@ import Service
 // The exclusive step: see `ExclusiveState`.
 extension CoreState {
     /// The holder under which a script may start now; nil if it has to wait for a step.
-    mutating func joinExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Hold? {
+    mutating func joinExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> HeldLocks? {
         guard exclusive.isServing, exclusive.isOpen, !isStepInUse, let holder = scripting.stepHolder else {
             return nil
         }
@@ -19,7 +19,7 @@ extension CoreState {
 
     /// Brings the step to the present. If anything may wait behind it, the step keeps its time, and runs only what had come before it
     /// began: a later request may depend on what waits. The same holds if the clock has been set back, since a step's time never goes back.
-    private func hasTime(for index: ConnectionIndex, in holder: Hold) -> Bool {
+    private func hasTime(for index: ConnectionIndex, in holder: HeldLocks) -> Bool {
         guard let step = holder.step else { return true }
         if holder.time.now.rawValue <= base.clock.present.rawValue &+ 10, base.mayCatchUp(step) {
             holder.time = holder.time.moved(to: max(holder.time.now, base.now))
@@ -115,9 +115,9 @@ extension CoreState {
         // A watch that has ended counts as changed, so the ordinary way then aborts.
         if shards.count(coreCount: base.coreCount) == 1, own.locks.isIdle {
             guard !hasChanged(watched) else { return nil }
-            let hold = Hold(transaction.shards, for: transaction)
+            let hold = HeldLocks(transaction.shards, for: transaction)
             lockOwnShard(for: hold, of: clients.connections[index].socket, at: base.clock.time)
-            clients.connections[index].hold = hold
+            clients.connections[index].heldLocks = hold
         } else {
             let entry = enterExclusiveStep(index, needing: shards)
             guard entry == .goOn, let held = scripting.stepHolder else { return entry }
@@ -125,8 +125,8 @@ extension CoreState {
                 leaveExclusiveStep()
                 return nil
             }
-            let hold = Hold(held.shards, for: transaction)
-            (hold.step, hold.time, clients.connections[index].hold) = (held.step, base.clock.time(at: held.time.now), hold)
+            let hold = HeldLocks(held.shards, for: transaction)
+            (hold.step, hold.time, clients.connections[index].heldLocks) = (held.step, base.clock.time(at: held.time.now), hold)
         }
         _ = base.statistics.noteCall(StatIndex(.exec), tracksLatency: base.tuning.tracksLatency)
         let start = clients.beginReply(index)
@@ -139,7 +139,7 @@ extension CoreState {
 
     private mutating func beginExclusiveStep() {
         let step = holdShards(for: nil, on: base.id, shards: exclusive.wanted ?? .all)
-        (exclusive.stage, exclusive.beganAt, scripting.stepHolder) = (.locking, base.instant, step.work.hold)
+        (exclusive.stage, exclusive.beganAt, scripting.stepHolder) = (.locking, base.instant, step.work.heldLocks)
         exclusive.lateSenders.removeAll()
         launch(step)
     }

@@ -13,7 +13,7 @@ extension CoreState {
     /// Shows a client's command that has been executed, or is under way on other cores.
     mutating func showMonitors(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments) {
         // EXEC is shown after the commands that it executes.
-        guard MonitorState.shows(arguments), clients.connections[index].hold?.step == nil || command != .exec
+        guard MonitorState.shows(arguments), clients.connections[index].heldLocks?.step == nil || command != .exec
         else { return }
         let address = clients.monitorAddress(index)
         showMonitors(command, arguments, in: clients.connections[index].database, from: address)

@@ -14,7 +14,7 @@ extension CoreState {
         }
         batch.body.mayLend = true
         serveAll(&batch.body, of: batch.origin, mayWait: false)
-        base.expiryPins.end(batch.timeHold.take())
+        base.expiryPins.end(batch.expiryPin.take())
         if let stopped {
             base.clock.resume(stopped)
             // Blocked clients were not served while the clock was stopped.

@@ -41,7 +41,7 @@ extension CoreState {
             !keys.isEmpty
         else { return }
         holder.lockedKeys = Set(keys)
-        if step.work.hold === scripting.stepHolder { exclusive.end() }
+        if step.work.heldLocks === scripting.stepHolder { exclusive.end() }
         for part in step.parts where part.keyIndices == nil { base.tell(part.core) { $0.narrow(step, to: keys) } }
     }
 
@@ -109,7 +109,7 @@ extension CoreState {
 
     private mutating func refuse(_ waiting: HopBatch, with error: String) {
         guard !waiting.body.isEmpty, !waiting.body.requests.contains(where: \.isRefusalExempt) else { return }
-        base.expiryPins.end(waiting.timeHold.take())
+        base.expiryPins.end(waiting.expiryPin.take())
         let batch = HopBatch(origin: waiting.origin)
         swap(&batch.body, &waiting.body)
         refuseAll(&batch.body, with: error)
@@ -117,7 +117,7 @@ extension CoreState {
     }
 
     /// A script has waited for the shards that `hold` was to get.
-    mutating func refuse(_ script: ScriptRequest, under hold: Hold, with error: String) {
+    mutating func refuse(_ script: ScriptRequest, under hold: HeldLocks, with error: String) {
         letGo(of: hold)
         let (command, caller, ticket) = (script.command, script.caller, script.ticket)
         base.tell(script.origin) { $0.refuseWaiting(command, of: caller, ticket: ticket, with: error) }

@@ -18,7 +18,7 @@ extension CoreState {
             return reject(index, StatIndex(call.command)) { $0.error(error.text) }
         }
         let arguments = call.arguments
-        var holder = clients.connections[index].flags.contains(.executing) ? clients.connections[index].hold : nil
+        var holder = clients.connections[index].flags.contains(.executing) ? clients.connections[index].heldLocks : nil
         let core = request.keyCount > 0 ? base.owner(of: arguments[3]) : base.id
         request.isExclusive = holder != nil || base.coreCount > 1 && !fits(on: core, request, arguments)
         if request.isExclusive { exclusive.isNeeded = true }

@@ -31,7 +31,7 @@ extension CoreState {
     /// A step that holds whole shards for a script that runs on `core`.
     /// - Parameter script: what begins when they are held; nil for an exclusive step.
     func holdShards(for script: (ScriptRequest, RequestCopy)?, on core: CoreID, shards: ShardSet) -> Step {
-        let hold = Hold(shards)
+        let hold = HeldLocks(shards)
         let parts = shards.members(coreCount: base.coreCount).map { Part(core: $0) }
         hold.script = script
         let step = Step(.hold(hold), parts: parts, isWrite: true, origin: core, at: base.now)
@@ -57,7 +57,7 @@ extension CoreState {
     }
 
     /// Runs the script for which a hold has got its shards.
-    mutating func beginScript(under hold: Hold) {
+    mutating func beginScript(under hold: HeldLocks) {
         guard var request = hold.script?.request, let copy = hold.script.take()?.arguments else {
             preconditionFailure("the hold is for a script")
         }
@@ -95,14 +95,14 @@ extension CoreState {
     /// Takes the shard for a script that has run without a lock so far.
     mutating func holdShard(for run: inout RunningScript) {
         guard run.holder == nil else { return }
-        let hold = Hold(ShardSet(base.id))
+        let hold = HeldLocks(ShardSet(base.id))
         lockOwnShard(for: hold, of: .none, at: run.time, only: run.keysBesideSteps)
-        (run.holder, clients.connections[scriptClient].hold) = (hold, hold)
+        (run.holder, clients.connections[scriptClient].heldLocks) = (hold, hold)
     }
 
     /// Takes this core's shard, or some keys of it, at once. Nobody holds them.
     mutating func lockOwnShard(
-        for hold: Hold, of client: SocketID, at time: RequestTime, only keys: [Locks.Key]? = nil
+        for hold: HeldLocks, of client: SocketID, at time: RequestTime, only keys: [Locks.Key]? = nil
     ) {
         let part = Part(core: base.id, keyIndices: keys == nil ? nil : [])
         let step = Step(
@@ -113,7 +113,7 @@ extension CoreState {
         (part.state, hold.time) = (.holding, time)
         _ = step.handle(.answered(.done), on: base.id)
         part.looked = time.now
-        part.timeHold = base.expiryPins.begin(at: time.now, isFenced: false)
+        part.expiryPin = base.expiryPins.begin(at: time.now, isFenced: false)
         base.node.multiWrites.begin(on: base.id)
         own.joinBlock(of: step, part)
         step.audience = part.audience
@@ -125,7 +125,7 @@ extension CoreState {
     /// Begins a script. Returns whether it has ended; if not, it is `scripting.suspended`.
     @discardableResult
     mutating func runScript(
-        _ request: consuming ScriptRequest, _ arguments: Arguments, under holder: Hold?,
+        _ request: consuming ScriptRequest, _ arguments: Arguments, under holder: HeldLocks?,
         replying: ScriptReplying
     ) -> Bool {
         precondition(scripting.suspended == nil, "a core runs one script at a time")
@@ -145,7 +145,7 @@ extension CoreState {
         let client = scriptClient
         clients.connections[client].flags.remove([.readOnly, .asking])
         clients.connections[client].database = run.request.database
-        clients.connections[client].hold = holder
+        clients.connections[client].heldLocks = holder
         lending.isAllowed = base.coreCount > 1 && run.request.isExclusive && run.request.mayBorrowShards
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
         if cluster.isOn, run.request.keyCount > 0 {
@@ -293,7 +293,7 @@ extension CoreState {
     /// The script's writes go to the journal as one block, and its shards are free unless EXEC holds them.
     private mutating func release(_ run: RunningScript) {
         let client = scriptClient
-        clients.connections[client].hold = nil
+        clients.connections[client].heldLocks = nil
         if !lending.loans.declined.isEmpty { lending.loans.declined = [] }
         if run.request.flags.contains(.holdsKeys) {
             guard run.hasPublished, let messages = pubsub.deferredCommands.removeValue(forKey: client) else {

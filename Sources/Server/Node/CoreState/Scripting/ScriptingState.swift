@@ -13,7 +13,7 @@ import Wire
 //    exclusive step (`ExclusiveState`). Each `redis.call` is dispatched like a command inside EXEC, on an internal connection:
 //    the script client (`CoreState+ScriptCalls`).
 // 3. A script on one shard takes no lock unless it has to stop, for another core's answer or because its time slice
-//    is over. Then, and for all other scripts, a step holds the shards (`Hold`), and its block takes
+//    is over. Then, and for all other scripts, a step holds the shards (`HeldLocks`), and its block takes
 //    the writes to the journal.
 //
 // Whoever runs a script holds the core's whole shard, so a core runs one at a time.
@@ -24,7 +24,7 @@ package struct ScriptingState: ~Copyable {
     var client: ConnectionIndex?
     package var code: CoreScripts
     /// Holds the locks of the exclusive step.
-    var stepHolder: Hold?
+    var stepHolder: HeldLocks?
     /// A script that goes on in a later turn.
     var suspended: RunningScript?
     /// This core's part of the last step that has given up the whole shard for its keys.
@@ -60,7 +60,7 @@ struct RunningScript {
     let time: RequestTime
     let beganCycles: UInt64
     /// Holds its shards; nil while nobody else has had a chance to run.
-    var holder: Hold?
+    var holder: HeldLocks?
     var next = Next.event(.ticked)
     /// Its keys, if it has begun without a lock while steps held others.
     var keysBesideSteps: [Locks.Key]?

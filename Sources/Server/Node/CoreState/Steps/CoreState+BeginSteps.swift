@@ -40,7 +40,7 @@ extension CoreState {
             ? makeStep(planning: call, profile, for: client, account: account)
             : makeStep(dividing: call, profile, for: client, account: account)
         (step.time, step.needsMemory) = (call.time, mayOutgrowLimit(index, call))
-        if call.flags.contains(.holdsKeys) { step.parent = clients.connections[index].hold?.step }
+        if call.flags.contains(.holdsKeys) { step.parent = clients.connections[index].heldLocks?.step }
         if account == nil, step.parent == nil { ordering.keepRecent(step) }
         if hasShards(index, for: call, profile) { return runOnLoans(step) }
         withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: client.1) }

@@ -43,7 +43,7 @@ extension CoreState {
         case .wait: break
         case .run(let phase): base.tell(step, .run(phase))
         case .decide: follow(step.handle(.decided(writers: decide(step)), on: base.id), of: step)
-        case .hold: if let hold = step.work.hold { begin(hold, of: step) } else { reply(to: step) }
+        case .hold: if let hold = step.work.heldLocks { begin(hold, of: step) } else { reply(to: step) }
         case .reply, .replyAndRelease:
             finish(step)
             let isRefusedRelay = step.stage.outcome == .busy && step.work.relay != nil
@@ -128,7 +128,7 @@ extension CoreState {
                 part.state == .holding || part.state == .refused,
                 "a part releases its keys once, and after it has got them")
             if part.state == .holding { part.state = .released }
-            base.expiryPins.end(part.timeHold.take())
+            base.expiryPins.end(part.expiryPin.take())
             own.keepStores(of: part, step, base)
             guard let place = part.place.take() else { continue }
             if case .relay = step.work { own.recordExpired(of: part, base) }

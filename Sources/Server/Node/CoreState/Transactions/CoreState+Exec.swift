@@ -79,11 +79,11 @@ extension CoreState {
             chooseShards(of: transaction, for: transaction.commands.body)
         }
         let request = keysToHold(transaction)
-        let hold = Hold(transaction.shards, for: transaction)
+        let hold = HeldLocks(transaction.shards, for: transaction)
         let step = Step(
             .hold(hold), of: request, parts: partsToHold(transaction, request), isWrite: transaction.mayWrite,
             origin: base.id, at: base.now, answering: (clients.connections[index].socket, 0, .v2))
-        (hold.step, clients.connections[index].hold) = (step, hold)
+        (hold.step, clients.connections[index].heldLocks) = (step, hold)
         launch(step, isDirect: step.parts.count == 1 && !transaction.runsScripts && !transaction.wantsAllKeys)
         block(index, for: transaction.runsScripts ? .shards : .transactionKeys)
         if !transaction.runsScripts {
@@ -128,7 +128,7 @@ extension CoreState {
     }
 
     /// All keys are held, and nobody else can touch them.
-    mutating func begin(_ hold: Hold, of step: Step) {
+    mutating func begin(_ hold: HeldLocks, of step: Step) {
         let busyError = step.busyError
         if let request = hold.script?.request {
             if let busyError { return refuse(request, under: hold, with: busyError) }
@@ -167,7 +167,7 @@ extension CoreState {
     /// - Parameter isInPlace: EXEC itself is being executed, and has got its keys without a message.
     mutating func continueExecuting(_ index: ConnectionIndex, isInPlace: Bool = false) -> Progress {
         // The script client executes too, but its script says when.
-        guard let transaction = clients.connections[index].transaction, let hold = clients.connections[index].hold else {
+        guard let transaction = clients.connections[index].transaction, let hold = clients.connections[index].heldLocks else {
             return .stopAfter
         }
         base.statistics.cyclesMark = Cycles.now()
@@ -218,7 +218,7 @@ extension CoreState {
         if clients.connections[index].flags.contains(.staleUser) { refreshUser(index, awaitsReply: true) }
         let ending = exchange(&clients.connections[index].afterExec, with: .stays)
         clients.connections[index].flags.remove(.executing)
-        (clients.connections[index].transaction, clients.connections[index].hold) = (nil, nil)
+        (clients.connections[index].transaction, clients.connections[index].heldLocks) = (nil, nil)
         clients.connections[index].passSilence()
         sendDeferredMessages(of: index)
         if ending == .closes {
@@ -234,9 +234,9 @@ extension CoreState {
     }
 
     /// Frees the keys, on all cores. Those of an exclusive step stay locked until that ends.
-    mutating func letGo(of hold: Hold, isOnlyHere: Bool = false) {
+    mutating func letGo(of hold: HeldLocks, isOnlyHere: Bool = false) {
         guard let step = hold.step.take() else { return }
-        let visitor = step.work.hold === hold ? nil : exclusive.activeClient.map { clients.connections[$0].socket }
+        let visitor = step.work.heldLocks === hold ? nil : exclusive.activeClient.map { clients.connections[$0].socket }
         // The reply to scripts that have only read must not wait for an AOF that may be failing.
         if hold.transaction?.flags.contains(.write) == true || hold.hasScriptWritten {
             noteWrite(of: visitor ?? step.client.socket)

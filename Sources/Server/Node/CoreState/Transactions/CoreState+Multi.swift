@@ -30,7 +30,7 @@ extension CoreState {
     package mutating func forgetTransaction(_ index: ConnectionIndex) {
         guard let transaction = clients.connections[index].transaction else { return }
         // Not that of one whose keys are held: those who hold them have looked.
-        if clients.connections[index].hold == nil {
+        if clients.connections[index].heldLocks == nil {
             own.endWatches(transaction.watched, &base)
             base.outbox.recycle(transaction.commands)
         }
