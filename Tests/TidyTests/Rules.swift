@@ -187,7 +187,7 @@ enum Rules {
         "Node/Coordination/Hops/RequestBlock.swift": "requests and their bytes in one block of memory",
         "Node/Coordination/Lending/ShardLoan.swift": "handed from core to core, owned by one at a time",
         "Node/Coordination/Transactions/Watch.swift": "each field belongs to one of two cores",
-        "Buffers/ReplyLoans.swift": "values and a reply buffer are lent to the ring until their send is over",
+        "Buffers/ReplyPins.swift": "values and a reply buffer are lent to the ring until their send is over",
         "Hooks/SHA1.swift": "OpenSSL's SHA-1 takes buffers",
         "Buffers/BytesIdentity.swift": "the address of a span, which is only compared",
         "Node/Coordination/Mail/Fence.swift": "read by other cores while it does not change",

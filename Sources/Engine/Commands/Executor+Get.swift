@@ -11,8 +11,8 @@ extension Call {
         }
     }
 
-    /// Whether the call may lend its values through `Shard.loans`: an MGET, an MCREAD, or a GET in a transaction.
-    @inlinable package var lendsValues: Bool {
+    /// Whether the call may pin its values through `Shard.pins`: an MGET, an MCREAD, or a GET in a transaction.
+    @inlinable package var pinsValues: Bool {
         switch command {
         case .mget, .mcread: flags.rawValue & CallFlags.mayBlock.rawValue == 0
         case .get: flags.rawValue & CallFlags.holdsKeys.rawValue != 0
@@ -24,14 +24,14 @@ extension Call {
 extension Executor {
     /// Runs a call that `isPlainGet`, for a caller that can send a large value from the shard.
     ///
-    /// If a loan is returned, the reply lacks the value's bytes, which belong before its trailer. The caller must end the loan.
+    /// If a pin is returned, the reply lacks the value's bytes, which belong before its trailer. The caller must end the pin.
     package static func get(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
-    ) -> ValueLoan? {
+    ) -> ValuePin? {
         shard.observe(call)
         do throws(CommandError) {
             guard case .get = call.command else { return try getWithNumber(call, on: &shard, reply: &reply) }
-            if let id = try shard.readString(call) { return reply.value(of: id, in: &shard, mayLend: true) }
+            if let id = try shard.readString(call) { return reply.value(of: id, in: &shard, mayPin: true) }
             reply.null()
         } catch {
             error.write(for: call, reply: &reply)
@@ -54,9 +54,9 @@ extension Executor {
     @inline(never)
     private static func getWithNumber(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
-    ) throws(CommandError) -> ValueLoan? {
-        if call.command == .gets { return try Versions.gets(call, on: &shard, reply: &reply, mayLend: true) }
-        return try Leases.read(call, on: &shard, reply: &reply, mayLend: true)
+    ) throws(CommandError) -> ValuePin? {
+        if call.command == .gets { return try Versions.gets(call, on: &shard, reply: &reply, mayPin: true) }
+        return try Leases.read(call, on: &shard, reply: &reply, mayPin: true)
     }
 }
 
@@ -65,39 +65,39 @@ extension ReplyWriter {
     @inline(__always)
     mutating func stringOrNull(_ found: EntryID?, in shard: inout Shard) {
         guard let id = found, shard.kind(of: id) == .string else { return null() }
-        if let loan = value(of: id, in: &shard, mayLend: shard.loans != nil) { place(loan, of: &shard) }
+        if let pin = value(of: id, in: &shard, mayPin: shard.pins != nil) { place(pin, of: &shard) }
     }
 
-    /// Notes a loan whose frame has just been written. Its bytes count against the limit.
-    mutating func place(_ loan: ValueLoan, of shard: inout Shard) {
-        shard.loans?.append(PlacedLoan(loan, frameEnd: buffer.count))
-        if limit != .max { limit -= loan.byteCount }
+    /// Notes a pin whose frame has just been written. Its bytes count against the limit.
+    mutating func place(_ pin: ValuePin, of shard: inout Shard) {
+        shard.pins?.append(PlacedPin(pin, frameEnd: buffer.count))
+        if limit != .max { limit -= pin.byteCount }
     }
 
-    /// Writes a string, or only its frame if a loan is returned.
+    /// Writes a string, or only its frame if a pin is returned.
     @inline(__always)
-    fileprivate mutating func value(of id: EntryID, in shard: inout Shard, mayLend: Bool) -> ValueLoan? {
+    fileprivate mutating func value(of id: EntryID, in shard: inout Shard, mayPin: Bool) -> ValuePin? {
         do {
             let value = shard.value(of: id)
-            guard value.byteCount >= ValueLoan.byteCountMin, mayLend, buffer.count &+ value.byteCount <= limit
+            guard value.byteCount >= ValuePin.byteCountMin, mayPin, buffer.count &+ value.byteCount <= limit
             else {
                 bulk(value)
                 return nil
             }
         }
-        let loan = shard.lend(id)
-        if let loan { bulkFrame(byteCount: loan.byteCount) } else { bulk(shard.value(of: id)) }
-        return loan
+        let pin = shard.pin(id)
+        if let pin { bulkFrame(byteCount: pin.byteCount) } else { bulk(shard.value(of: id)) }
+        return pin
     }
 
     /// The same, followed by a number or null that ends the reply.
-    mutating func value(of id: EntryID, in shard: inout Shard, mayLend: Bool, then number: Int64?)
-        -> ValueLoan?
+    mutating func value(of id: EntryID, in shard: inout Shard, mayPin: Bool, then number: Int64?)
+        -> ValuePin?
     {
-        var loan = value(of: id, in: &shard, mayLend: mayLend)
+        var pin = value(of: id, in: &shard, mayPin: mayPin)
         let frameEnd = buffer.count
         if let number { integer(number) } else { null() }
-        loan?.trailerBytes += UInt8(buffer.count - frameEnd)
-        return loan
+        pin?.trailerBytes += UInt8(buffer.count - frameEnd)
+        return pin
     }
 }

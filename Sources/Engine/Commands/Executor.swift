@@ -80,7 +80,7 @@ public enum Executor {
         case .strlen: try Strings.strlen(call, on: &shard, reply: &reply)
 
         case .cas: try Versions.cas(call, on: &shard, reply: &reply)
-        case .gets: _ = try Versions.gets(call, on: &shard, reply: &reply, mayLend: false)
+        case .gets: _ = try Versions.gets(call, on: &shard, reply: &reply, mayPin: false)
 
         case .mcread, .mcalter, .mcstore: try ItemOperation.execute(call, on: &shard, reply: &reply)
 

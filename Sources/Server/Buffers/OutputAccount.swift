@@ -182,7 +182,7 @@ package final class ReplyCharge {
     }
 
     /// Counts the reply written since `start`, or abandons it if it did not fit.
-    package func end(_ reply: inout ReplyWriter, since start: Int, lentBytes: Int = 0) {
+    package func end(_ reply: inout ReplyWriter, since start: Int, pinnedBytes: Int = 0) {
         let length = reply.buffer.count - start
         if reply.isOverLimit {
             account.noteAbandonedReply(nearestLimit)
@@ -193,7 +193,7 @@ package final class ReplyCharge {
             }
             reply.buffer.append(Self.placeholder)
         } else {
-            add(length + lentBytes)
+            add(length + pinnedBytes)
         }
         reply.limit = .max
     }

@@ -187,12 +187,12 @@ private func run(_ byte: UInt8, _ count: Int = 100) -> [UInt8] { Array(repeating
     @Test func aLargeValueIsEitherLentOrCompressed() throws {
         var shard = makeShard()
         let id = try present(shard.set(bytes("k"), run(0, 100_000)))
-        let loan = try present(shard.lend(id))
+        let pin = try present(shard.pin(id))
         let mayCompress = shard.form(of: id) != nil
-        shard.endLoan(loan)
+        shard.endPin(pin)
         let frame = run(1, 70_000)
         let packed = try present(shard.compress(id, to: frame.raw, decoder: RunDecoder(1)))
-        let isLent = shard.lend(packed) != nil
+        let isLent = shard.pin(packed) != nil
         #expect(!mayCompress && !isLent)
     }
 

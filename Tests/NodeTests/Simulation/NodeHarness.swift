@@ -258,7 +258,7 @@ final class NodeHarness {
             if !cores[index].state.base.expiryPins.isEmpty {
                 sentences.append("core \(index) stops expiry")
             }
-            if cores[index].state.own.shard.lentBytes > 0 { sentences.append("core \(index) has lent values") }
+            if cores[index].state.own.shard.pinnedBytes > 0 { sentences.append("core \(index) has pinned values") }
             if !cores[index].state.clients.dependencies.isEmpty {
                 sentences.append("core \(index) has dependencies")
             }

@@ -16,7 +16,7 @@ extension CoreState {
         check(base.node.mail.inboxes[base.id.index].fencedCount == 0, "a count of fenced work that is not 0")
         check(clients.dependencies.isEmpty, "dependencies")
         check(ordering.waves.isEmpty, "a wave")
-        check(own.shard.lentBytes == 0, "lent values")
+        check(own.shard.pinnedBytes == 0, "pinned values")
         check(lending.isHome && !lending.isHolding, "a shard on loan")
         check(exclusive.stage == .idle, "an exclusive step")
         check(scripting.suspended == nil, "a script")

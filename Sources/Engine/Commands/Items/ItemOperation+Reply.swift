@@ -20,10 +20,10 @@ extension ItemOperation {
         if let shown { length += shard.value(of: shown).byteCount + 2 }
         guard start + length <= reply.limit else { return reply.exceedLimit() }
         reply.buffer.insertBulkHeader(length, at: start)
-        if length >= ValueLoan.byteCountMin, shard.loans != nil, let shown, var loan = shard.lend(shown) {
-            loan.trailerBytes = 4
+        if length >= ValuePin.byteCountMin, shard.pins != nil, let shown, var pin = shard.pin(shown) {
+            pin.trailerBytes = 4
             reply.buffer.appendLine("\r\n")
-            return reply.place(loan, of: &shard)
+            return reply.place(pin, of: &shard)
         }
         if let shown { reply.buffer.append(word: 0, length: 0, lineBody: shard.value(of: shown)) }
         reply.buffer.appendLine("")

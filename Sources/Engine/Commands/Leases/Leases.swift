@@ -108,12 +108,12 @@ package enum Leases {
     static func get(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
         throws(CommandError)
     {
-        _ = try read(call, on: &shard, reply: &reply, mayLend: false)
+        _ = try read(call, on: &shard, reply: &reply, mayPin: false)
     }
 
-    /// The same; see `Executor.get` for the loan.
-    static func read(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, mayLend: Bool)
-        throws(CommandError) -> ValueLoan?
+    /// The same; see `Executor.get` for the pin.
+    static func read(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, mayPin: Bool)
+        throws(CommandError) -> ValuePin?
     {
         if call.arguments.count == 4, call.arguments[3].spells("peek") {
             try peek(call, on: &shard, reply: &reply)
@@ -137,7 +137,7 @@ package enum Leases {
         if isStale, token == nil { shard.observation.leases.counts.staleReplies += 1 }
         reply.array(3)
         reply.bulk((token != nil ? "refresh" : isStale ? "stale" : "hit") as StaticString)
-        return reply.value(of: id, in: &shard, mayLend: mayLend, then: token)
+        return reply.value(of: id, in: &shard, mayPin: mayPin, then: token)
     }
 
     private static func miss(

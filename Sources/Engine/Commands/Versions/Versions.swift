@@ -5,8 +5,8 @@ import Wire
 /// it another one, and no version ever comes back, not even with a key that was deleted and created again.
 enum Versions {
     /// GETS key
-    static func gets(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, mayLend: Bool)
-        throws(CommandError) -> ValueLoan?
+    static func gets(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, mayPin: Bool)
+        throws(CommandError) -> ValuePin?
     {
         guard let id = try shard.readString(call) else {
             reply.nullArray()
@@ -16,7 +16,7 @@ enum Versions {
             throw .outOfMemory
         }
         reply.array(2)
-        return reply.value(of: versioned, in: &shard, mayLend: mayLend, then: Int64(version))
+        return reply.value(of: versioned, in: &shard, mayPin: mayPin, then: Int64(version))
     }
 
     /// CAS key version value [EX seconds | PX milliseconds | EXAT time | PXAT time | KEEPTTL]

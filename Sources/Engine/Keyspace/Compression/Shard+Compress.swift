@@ -32,7 +32,7 @@ extension Shard {
         case compressed(any ValueDecoder, frameBytes: Int)
     }
 
-    /// Nil for a collection, and for a string that is lent.
+    /// Nil for a collection, and for a string that is pinned.
     package func form(of id: EntryID) -> StringForm? {
         let entry = entry(id)
         guard entry.header.kind == .string, !(entry.header.isLong && arena.isPinned(id.handle)) else {
@@ -62,7 +62,7 @@ extension Shard {
         let (length, encoding) = (valueLength(of: id), encoding(of: id))
         precondition(
             form(of: id) != nil && length <= Self.compressibleBytesMax,
-            "only a string of limited length that is not lent is compressed")
+            "only a string of limited length that is not pinned is compressed")
         guard let place = compressed.place(for: decoder) else { return nil }
         // For a moment both blocks are there, which a full shard has to allow in order to get emptier.
         let exceedsLimit = exchange(&arena.exceedsLimit, with: true)

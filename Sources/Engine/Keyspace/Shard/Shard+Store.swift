@@ -132,7 +132,7 @@ extension Shard {
         }
         var block = id.handle
         if oldHeader.isLong, arena.isPinned(block) {
-            guard let moved = allocate(length, insteadOfLent: block) else { return nil }
+            guard let moved = allocate(length, insteadOfPinned: block) else { return nil }
             block = moved
         } else if !fits {
             if let moved = arena.allocate(length, heap: databases[database].heap) {
@@ -209,7 +209,7 @@ extension Shard {
         let fits = arena.blockBytes(for: length) == arena.blockBytes(for: old.byteCount)
         let keepsValue = valueOffset == oldValue.lowerBound && valueLength == oldValue.count
         if oldHeader.isLong, !keepsValue, arena.isPinned(block) {
-            guard let moved = allocate(length, insteadOfLent: block) else { return nil }
+            guard let moved = allocate(length, insteadOfPinned: block) else { return nil }
             block = moved
         } else if !fits {
             if let moved = arena.allocate(length, heap: arena.heap(of: id.handle)) {

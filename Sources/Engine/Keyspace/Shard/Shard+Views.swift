@@ -37,7 +37,7 @@ extension Shard {
         preserveKeepingPin(id)
         if snapshot.number != 0 { savePages(of: id.handle, in: range) }
         precondition(
-            !entry(id).header.isLong || !arena.isPinned(id.handle), "a lent value is changed in place")
+            !entry(id).header.isLong || !arena.isPinned(id.handle), "a pinned value is changed in place")
         precondition(!entry(id).header.isCompressed, "a compressed value is changed in place")
         noteWrite(id)
         if ledger.isOn { bookWrite(to: entry(id), in: owner(of: id)) }

@@ -50,8 +50,8 @@ import Memory
     var entryBytesAside = 0
     /// The latest time a call brought.
     var latest: UnixMillis
-    /// While it is not nil, GET, MGET and MCREAD lend large values and add them here.
-    package var loans: [PlacedLoan]?
+    /// While it is not nil, GET, MGET and MCREAD pin large values and add them here.
+    package var pins: [PlacedPin]?
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then
     /// must live until the log says so.
     public var isReplaying = false {

@@ -89,7 +89,7 @@ extension CoreReport {
 
     fileprivate mutating func add(_ shard: borrowing Shard, databaseCount: Int, at now: UnixMillis) {
         usedBytes = shard.usedBytes
-        lentBytes = shard.lentBytes
+        pinnedBytes = shard.pinnedBytes
         committedBytes = shard.committedBytes
         heldBytes = shard.heldBytes
         bookkeepingBytes = shard.bookkeepingBytes

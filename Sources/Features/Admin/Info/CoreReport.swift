@@ -48,7 +48,7 @@ package struct CoreReport: Sendable {
 
     /// Bytes of keys, values, tables and timers: what `maxmemory` counts.
     var usedBytes = 0
-    var lentBytes = 0
+    var pinnedBytes = 0
     var turnTimes = TurnTimes()
     var slowTurns = SlowTurns()
     var committedBytes = 0

@@ -15,7 +15,7 @@ extension InfoText {
         field("shard_bytes", report.sum(\.usedBytes))
         field("shard_bytes_committed", report.sum(\.committedBytes))
         field("shard_bytes_bookkeeping", report.sum(\.bookkeepingBytes))
-        field("shard_bytes_lent", report.sum(\.lentBytes))
+        field("shard_bytes_lent", report.sum(\.pinnedBytes))
         let buffers = Int(report.settings.receiveBuffers) * Int(report.settings.receiveBufferBytes)
         field("receive_buffer_bytes", buffers * report.cores.count)
         field(

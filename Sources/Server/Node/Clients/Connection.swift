@@ -12,7 +12,7 @@ import Wire
 
 /// What a core remembers of one client. Lives on the core that accepted it, at its `ConnectionIndex`.
 ///
-/// An idle connection owns no buffers: the reply buffer is lent from the core's pool while there is something to
+/// An idle connection owns no buffers: the reply buffer is pinned from the core's pool while there is something to
 /// say, and the query buffer exists only while a request is incomplete or has to wait.
 package struct Connection: ~Copyable {
     package var socket: SocketID
@@ -43,7 +43,7 @@ package struct Connection: ~Copyable {
     /// Replies that are being sent.
     var inFlight = ByteBuffer()
     /// Large values that belong into `reply` and `inFlight`, and are sent from their shards.
-    var loans = ReplyLoans()
+    var pins = ReplyPins()
     /// Replies that wait for other cores.
     package var order = ReplyOrder()
     /// Wraps around. The `RequestSampler` compares it with the client's writes, and then sets it to their number.
@@ -116,23 +116,23 @@ package struct Connection: ~Copyable {
     mutating func dropOutput() {
         if !dropsOutput || order.parkedBytes > 0 { order.dropReplies() }
         flags.insert(.dropsOutput)
-        loans.dropQueued()
+        pins.dropQueued()
         reply.buffer.removeAll(keepingCapacity: false)
     }
 
     /// An awaited reply has come.
     @inline(__always)
     mutating func fulfil(_ ticket: UInt32, with bytes: RawSpan) {
-        if loans.parkedBytes > 0, ticket == order.headTicket { unparkLoans(afterReplyOf: bytes.byteCount) }
+        if pins.parkedBytes > 0, ticket == order.headTicket { unparkPins(afterReplyOf: bytes.byteCount) }
         order.fulfil(ticket, with: bytes, into: &reply.buffer)
     }
 
     @inline(never)
-    private mutating func unparkLoans(afterReplyOf byteCount: Int) {
+    private mutating func unparkPins(afterReplyOf byteCount: Int) {
         let start = reply.buffer.count
-        var lent = loans
-        order.forEachDrained(afterReplyOf: byteCount) { lent.unpark(ticket: $0, at: start + $1) }
-        loans = lent
+        var pinned = pins
+        order.forEachDrained(afterReplyOf: byteCount) { pinned.unpark(ticket: $0, at: start + $1) }
+        pins = pinned
     }
 
     /// Everything that may be sent goes into flight.
@@ -169,12 +169,12 @@ package struct Connection: ~Copyable {
     /// Bytes of replies not yet taken by the kernel.
     var outputBytes: Int {
         let copied = reply.buffer.count &+ inFlight.count &+ order.parkedBytes &- Int(takenKiB) &<< 10
-        return loans.isEmpty ? copied : copied &+ loans.byteCount
+        return pins.isEmpty ? copied : copied &+ pins.byteCount
     }
     /// Whether the output that is not in flight yet is worth a look.
     @inline(__always) var mayHaveLargeOutput: Bool {
-        reply.buffer.count &+ order.parkedBytes >= OutputSize.worthChecking || !loans.isEmpty
+        reply.buffer.count &+ order.parkedBytes >= OutputSize.worthChecking || !pins.isEmpty
     }
-    @inline(__always) var queuedBytes: Int { reply.buffer.count &+ loans.queuedBytes }
-    @inline(__always) var sendingBytes: Int { inFlight.count &+ loans.sendingBytes }
+    @inline(__always) var queuedBytes: Int { reply.buffer.count &+ pins.queuedBytes }
+    @inline(__always) var sendingBytes: Int { inFlight.count &+ pins.sendingBytes }
 }

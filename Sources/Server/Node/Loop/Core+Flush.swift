@@ -51,23 +51,23 @@ extension Core where Ring: ~Copyable {
         if state.holdsBack(index) { return }
         // No part of EXEC's reply leaves before the transaction is in the journal.
         if state.own.effects.isOn, flags.contains(.executing) { return }
-        let hasLoans = state.clients.connections[index].loans.queuedBytes > 0
-        let copiesLoans = hasLoans && flags.contains(anyOf: .copiesLoans)
-        if flags.contains(.hasWaitingReads) || state.own.feedsAOF || copiesLoans {
-            guard state.beginPartialSend(index, copiesLoans: copiesLoans) else { return }
+        let hasPins = state.clients.connections[index].pins.queuedBytes > 0
+        let copiesPins = hasPins && flags.contains(anyOf: .copiesPins)
+        if flags.contains(.hasWaitingReads) || state.own.feedsAOF || copiesPins {
+            guard state.beginPartialSend(index, copiesPins: copiesPins) else { return }
         } else {
             state.clients.connections[index].beginSend()
         }
         if flags.contains(.memcached), !state.translateMemcachedReplies(index) { return }
         state.base.statistics.counters.sends &+= 1
-        if hasLoans, !copiesLoans, let parts = unsafe state.clients.connections[index].parts() {
+        if hasPins, !copiesPins, let parts = unsafe state.clients.connections[index].parts() {
             return unsafe ring.send(state.clients.connections[index].socket, parts: parts)
         }
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
         let isZeroCopy =
             state.clients.connections[index].inFlight.count >= state.clients.zeroCopyBytesMin && state.clients.offerZeroCopy(index, state.base)
         let isAwaited =
-            isZeroCopy || copiesLoans || state.base.isStopping || flags.contains(anyOf: .waitingForSend)
+            isZeroCopy || copiesPins || state.base.isStopping || flags.contains(anyOf: .waitingForSend)
         unsafe ring.send(
             state.clients.connections[index].socket, state.clients.connections[index].inFlight.unsafeBytes,
             isAwaited: isAwaited
@@ -122,6 +122,6 @@ extension Core where Ring: ~Copyable {
 
 extension Connection {
     @unsafe fileprivate mutating func parts() -> [UnsafeRawBufferPointer]? {
-        unsafe loans.beginSend(of: inFlight)
+        unsafe pins.beginSend(of: inFlight)
     }
 }

@@ -49,16 +49,16 @@ extension ShardOwner {
                 & (CallFlags.checksKeys.rawValue | CallFlags.mayBlock.rawValue) == 0
     }
 
-    var bytesOfLoans: Int {
-        @inline(never) get { shard.loans?.reduce(0) { $0 + $1.loan.byteCount } ?? 0 }
+    var bytesOfPins: Int {
+        @inline(never) get { shard.pins?.reduce(0) { $0 + $1.pin.byteCount } ?? 0 }
     }
 
-    /// Attaches the values that the shard has lent to the reply that is being written. In a transaction, that is the reply to EXEC.
+    /// Attaches the values that the shard has pinned to the reply that is being written. In a transaction, that is the reply to EXEC.
     @inline(never)
-    mutating func keepLoans(in body: inout HopBatch.Body, _ base: borrowing CoreBase) {
-        guard let loans = shard.loans.take(), !loans.isEmpty else { return }
+    mutating func keepPins(in body: inout HopBatch.Body, _ base: borrowing CoreBase) {
+        guard let pins = shard.pins.take(), !pins.isEmpty else { return }
         let start = body.replyStart(Int(body.answeredCount))
-        body.lend(loans.map { LentValue($0, from: base.id, since: start) })
+        body.pin(pins.map { PinnedValue($0, from: base.id, since: start) })
     }
 
     @inline(__always)
@@ -70,12 +70,12 @@ extension ShardOwner {
     /// - Parameter keyCount: the reply has an answer for each of so many keys.
     @inline(never)
     mutating func end(
-        _ charge: ReplyCharge, of replies: inout ReplyWriter, since start: Int, lentBytes: Int, keyCount: Int
+        _ charge: ReplyCharge, of replies: inout ReplyWriter, since start: Int, pinnedBytes: Int, keyCount: Int
     ) {
         let isAbandoned = replies.isOverLimit
-        charge.end(&replies, since: start, lentBytes: lentBytes)
+        charge.end(&replies, since: start, pinnedBytes: pinnedBytes)
         guard isAbandoned else { return }
-        for placed in shard.loans.take() ?? [] { shard.endLoan(placed.loan) }
+        for placed in shard.pins.take() ?? [] { shard.endPin(placed.pin) }
         // The error is the first key's answer.
         let first = answerLengths.count - keyCount
         for key in 0..<keyCount {
@@ -109,12 +109,12 @@ extension ShardOwner {
         }
     }
 
-    mutating func endLoans(of values: some Sequence<LentValue>, _ base: inout CoreBase) {
+    mutating func endPins(of values: some Sequence<PinnedValue>, _ base: inout CoreBase) {
         for value in values {
             if value.owner == base.id {
-                shard.endLoan(value.loan)
+                shard.endPin(value.pin)
             } else {
-                base.tell(value.owner) { $0.own.shard.endLoan(value.loan) }
+                base.tell(value.owner) { $0.own.shard.endPin(value.pin) }
             }
         }
     }

@@ -6,7 +6,7 @@ package protocol ReplyLimiter: AnyObject {
     /// Limits the reply that is written next.
     func begin(_ reply: inout ReplyWriter)
     /// Counts the reply written since `start`, or replaces it with an error if it did not fit.
-    func end(_ reply: inout ReplyWriter, since start: Int, lentBytes: Int)
+    func end(_ reply: inout ReplyWriter, since start: Int, pinnedBytes: Int)
 }
 
 /// The buffers that the members of a `RelayBatch` use during a visit to one side, and the data that they carry to the other side. Small
@@ -90,7 +90,7 @@ struct RelayVisit: ~Copyable {
             step = .failed
         }
         shard.observation.author = nil
-        limiter?.end(&reply, since: start, lentBytes: 0)
+        limiter?.end(&reply, since: start, pinnedBytes: 0)
         if reply.buffer.count > start { (member.reply, member.wait) = (start..<reply.buffer.count, -1) }
         if let wait = reply.takeWait() {
             (member.reply, member.wait) = (0..<0, Int32(waits.count))

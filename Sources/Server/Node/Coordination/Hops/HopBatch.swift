@@ -54,7 +54,7 @@ package final class HopBatch: @unchecked Sendable {
     fileprivate final class Extras {
         /// By request, as far as any has a limit: what its reply counts against.
         var charges: [ReplyCharge?] = []
-        var loans = BatchLoans()
+        var pins = BatchPins()
         var attachments: [Attachment] = []
         /// In place of their replies: what blocking requests wait for, by request.
         var waits: [(request: Int, wait: Wait)] = []
@@ -67,7 +67,7 @@ package final class HopBatch: @unchecked Sendable {
         let rawValue: UInt8
 
         static var charges: Self { Self(rawValue: 1) }
-        static var loans: Self { Self(rawValue: 2) }
+        static var pins: Self { Self(rawValue: 2) }
         static var attachments: Self { Self(rawValue: 4) }
         static var waits: Self { Self(rawValue: 8) }
         static var slowCommands: Self { Self(rawValue: 16) }
@@ -89,8 +89,8 @@ package final class HopBatch: @unchecked Sendable {
         /// `RequestTime.lateMillis` of its shares, which must be the same on all shards.
         var lateMillisOfShares: Int32 = 0
         fileprivate var uses: Uses = []
-        /// Large values may be lent, since every reply goes to the connection that asked for it.
-        var mayLend = false
+        /// Large values may be pinned, since every reply goes to the connection that asked for it.
+        var mayPin = false
         /// Its one request lies in a connection's buffer, which becomes `requests.outside` before the batch is posted.
         fileprivate(set) var isAdopting = false
 
@@ -171,7 +171,7 @@ extension HopBatch.Body {
     /// Makes it ready to be filled again; memory is kept up to a bound.
     @inline(__always)
     mutating func reset() {
-        (answeredCount, wave, lateMillisOfShares, mayLend, isAdopting) = (0, -1, 0, false, false)
+        (answeredCount, wave, lateMillisOfShares, mayPin, isAdopting) = (0, -1, 0, false, false)
         if !uses.isEmpty { resetExtras() }
         requests.removeAll()
         replies.buffer.removeAll(keepingCapacity: replies.buffer.capacity <= 1 << 18)
@@ -218,7 +218,7 @@ extension HopBatch.Body {
         if uses.contains(.charges) {
             extras.charges.removeAll(keepingCapacity: requests.count <= 1 << 12)
         }
-        if uses.contains(.loans) { extras.loans = BatchLoans() }
+        if uses.contains(.pins) { extras.pins = BatchPins() }
         if uses.contains(.attachments) { extras.attachments.removeAll(keepingCapacity: true) }
         if uses.contains(.waits) { extras.waits.removeAll(keepingCapacity: true) }
         if uses.contains(.slowCommands) { extras.slowCommands = [] }
@@ -276,23 +276,23 @@ extension HopBatch.Body {
     }
 
     @inline(__always) var hasCharges: Bool { uses.contains(.charges) }
-    @inline(__always) var hasLoans: Bool { uses.contains(.loans) }
-    @inline(__always) var lentBytes: Int { hasLoans ? extras?.loans.byteCount ?? 0 : 0 }
+    @inline(__always) var hasPins: Bool { uses.contains(.pins) }
+    @inline(__always) var pinnedBytes: Int { hasPins ? extras?.pins.byteCount ?? 0 : 0 }
 
-    /// The values that have been lent to the reply to request `index`.
-    func loans(at index: Int) -> [LentValue]? { extras?.loans[index] }
+    /// The values that have been pinned to the reply to request `index`.
+    func pins(at index: Int) -> [PinnedValue]? { extras?.pins[index] }
 
     /// To the reply that is being written.
-    mutating func lend(_ values: [LentValue]) {
+    mutating func pin(_ values: [PinnedValue]) {
         let request = Int(answeredCount)
-        use(.loans).loans.add(values, request: request)
+        use(.pins).pins.add(values, request: request)
     }
 
-    /// The lent values of all replies, for a buffer that has those from `start` on.
-    func lentValues(from start: Int) -> [LentValue] {
-        var all: [LentValue] = []
+    /// The pinned values of all replies, for a buffer that has those from `start` on.
+    func pinnedValues(from start: Int) -> [PinnedValue] {
+        var all: [PinnedValue] = []
         for index in requests.indices {
-            for value in loans(at: index) ?? [] { all.append(value.moved(by: start + replyStart(index))) }
+            for value in pins(at: index) ?? [] { all.append(value.moved(by: start + replyStart(index))) }
         }
         return all
     }

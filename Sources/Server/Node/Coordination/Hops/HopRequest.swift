@@ -87,8 +87,8 @@ extension Asker {
 
     var isShare: Bool { if case .share = self { true } else { false } }
 
-    /// Whether the reply goes straight to a connection, which can end its loans.
-    var takesLoans: Bool { if case .connection = self { true } else { isShare } }
+    /// Whether the reply goes straight to a connection, which can end its pins.
+    var takesPins: Bool { if case .connection = self { true } else { isShare } }
 
     /// The connection that has asked.
     var client: SocketID? {

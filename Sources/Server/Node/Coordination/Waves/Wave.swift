@@ -57,10 +57,10 @@ struct Wave: ~Copyable {
     private var pieces = ReusedList<UInt16>()
     /// The replies to the shares, each followed by the lengths of its answers.
     private var bytes = ByteBuffer()
-    /// The lent values, by their offsets in `bytes`.
-    private var loans: [Int: LentValue] = [:]
-    /// Lent values of replies that an error has replaced.
-    private var unused: [LentValue] = []
+    /// The pinned values, by their offsets in `bytes`.
+    private var pins: [Int: PinnedValue] = [:]
+    /// Pinned values of replies that an error has replaced.
+    private var unused: [PinnedValue] = []
     /// Requests that have no reply yet.
     private(set) var awaited = 0
     private(set) var hasWrites = false
@@ -137,18 +137,18 @@ struct Wave: ~Copyable {
         (shares[share].start, shares[share].length) = (start, bytes.count &- 8 &* answerCount)
         if answerCount == 0 { bytes.append(word: UInt64(truncatingIfNeeded: reply.byteCount), length: 8) }
         if batch.requests[index].isRefused { requests[request].refusedShare = share }
-        if batch.hasLoans { keep(batch.loans(at: index) ?? [], from: start) }
+        if batch.hasPins { keep(batch.pins(at: index) ?? [], from: start) }
         requests[request].sharesAwaited &-= 1
         return requests[request].sharesAwaited == 0 ? request : nil
     }
 
     @inline(never)
-    private mutating func keep(_ values: [LentValue], from start: Int) {
-        for value in values { loans[start + value.offset] = value }
+    private mutating func keep(_ values: [PinnedValue], from start: Int) {
+        for value in values { pins[start + value.offset] = value }
     }
 
-    /// Writes the reply to a request into an empty writer, and appends the lent values that belong into it.
-    mutating func write(_ number: Int, to reply: inout ReplyWriter, lent: inout [LentValue]) {
+    /// Writes the reply to a request into an empty writer, and appends the pinned values that belong into it.
+    mutating func write(_ number: Int, to reply: inout ReplyWriter, pinned: inout [PinnedValue]) {
         let request = requests[number]
         awaited -= 1
         if let share = request.refusedShare {
@@ -158,41 +158,41 @@ struct Wave: ~Copyable {
         if request.isTransaction { reply.array(request.commands.count) }
         for command in request.commands {
             let start = reply.buffer.count
-            var own: [LentValue] = []
-            write(commands[command], firstShare: request.firstShare, to: &reply, lent: &own)
+            var own: [PinnedValue] = []
+            write(commands[command], firstShare: request.firstShare, to: &reply, pinned: &own)
             commands[command].replyBytes = reply.buffer.count - start
             guard !own.isEmpty else { continue }
             commands[command].replyBytes += own.byteCount
-            lent += own
+            pinned += own
         }
     }
 
     @inline(__always)
     private mutating func write(
-        _ command: Command, firstShare: Int, to reply: inout ReplyWriter, lent: inout [LentValue]
+        _ command: Command, firstShare: Int, to reply: inout ReplyWriter, pinned: inout [PinnedValue]
     ) {
         let start = reply.buffer.count
         let failure: Range<Int>?
         switch command.merge {
         case nil:
             let answer = nextAnswer(of: firstShare + Int(pieces[command.pieces.lowerBound]))
-            if !loans.isEmpty { lent = takeLoans(in: answer, movedTo: start) }
+            if !pins.isEmpty { pinned = takePins(in: answer, movedTo: start) }
             return reply.buffer.append(bytes.bytes.extracting(answer))
-        case .gather: failure = gather(command.pieces, firstShare: firstShare, to: &reply, lent: &lent)
+        case .gather: failure = gather(command.pieces, firstShare: firstShare, to: &reply, pinned: &pinned)
         case let merge?: failure = add(command.pieces, as: merge, firstShare: firstShare, to: &reply)
         }
         // An error of any shard is the reply.
         guard let failure else { return }
-        unused += exchange(&lent, with: [])
+        unused += exchange(&pinned, with: [])
         reply.buffer.truncate(to: start)
         reply.buffer.append(bytes.bytes.extracting(failure))
     }
 
-    /// The lent values of an answer that is copied to `start` of a reply.
+    /// The pinned values of an answer that is copied to `start` of a reply.
     @inline(never)
-    private mutating func takeLoans(in answer: Range<Int>, movedTo start: Int) -> [LentValue] {
-        loans.keys.filter(answer.contains).sorted().compactMap { offset in
-            var value = loans.removeValue(forKey: offset)
+    private mutating func takePins(in answer: Range<Int>, movedTo start: Int) -> [PinnedValue] {
+        pins.keys.filter(answer.contains).sorted().compactMap { offset in
+            var value = pins.removeValue(forKey: offset)
             value?.offset = offset - answer.lowerBound + start
             return value
         }
@@ -200,27 +200,27 @@ struct Wave: ~Copyable {
 
     /// Writes an array of the answers. Returns the error among them.
     private mutating func gather(
-        _ range: Range<Int>, firstShare: Int, to reply: inout ReplyWriter, lent: inout [LentValue]
+        _ range: Range<Int>, firstShare: Int, to reply: inout ReplyWriter, pinned: inout [PinnedValue]
     ) -> Range<Int>? {
         reply.array(range.count)
         var (piece, failure) = (range.lowerBound, Range<Int>?.none)
-        let hasLoans = !loans.isEmpty
+        let hasPins = !pins.isEmpty
         while piece < range.upperBound {
             let number = pieces[piece]
             let share = firstShare &+ Int(number)
             let start = shares[share].start
             var (end, length) = (start, shares[share].length)
-            // Consecutive answers from one share are copied together, unless there are lent values.
+            // Consecutive answers from one share are copied together, unless there are pinned values.
             repeat {
                 end &+= Int(truncatingIfNeeded: bytes.bytes.word(at: length))
                 (length, piece) = (length &+ 8, piece &+ 1)
-            } while piece < range.upperBound && pieces[piece] == number && !hasLoans
+            } while piece < range.upperBound && pieces[piece] == number && !hasPins
             (shares[share].start, shares[share].length) = (end, length)
             if start < end, bytes.bytes.byte(at: start) == UInt8(ascii: "-") { failure = start..<end }
             reply.buffer.append(bytes.bytes.extracting(start..<end))
-            guard hasLoans, var value = loans.removeValue(forKey: end - 2) else { continue }
+            guard hasPins, var value = pins.removeValue(forKey: end - 2) else { continue }
             value.offset = reply.buffer.count - 2
-            lent.append(value)
+            pinned.append(value)
         }
         return failure
     }
@@ -278,8 +278,8 @@ struct Wave: ~Copyable {
         return (count, position + 2)
     }
 
-    /// Makes it ready for another turn. Returns the lent values that no reply has taken.
-    mutating func reset() -> [LentValue] {
+    /// Makes it ready for another turn. Returns the pinned values that no reply has taken.
+    mutating func reset() -> [PinnedValue] {
         requests.removeAll(keptMax: Self.elementsKept)
         commands.removeAll(keptMax: Self.elementsKept)
         shares.removeAll(keptMax: Self.elementsKept)
@@ -287,7 +287,7 @@ struct Wave: ~Copyable {
         bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
         copies.removeAll()
         hasWrites = false
-        if !loans.isEmpty { unused += exchange(&loans, with: [:]).values }
+        if !pins.isEmpty { unused += exchange(&pins, with: [:]).values }
         return exchange(&unused, with: [])
     }
 }

@@ -35,8 +35,8 @@ struct WaveTable: ~Copyable {
     @discardableResult
     mutating func close(isLocking: Bool) -> Int32? { isLocking ? locking.take() : ordinary.take() }
 
-    /// All requests of a wave have their replies. Returns the lent values that none of them has taken.
-    mutating func recycle(_ number: Int32) -> [LentValue] {
+    /// All requests of a wave have their replies. Returns the pinned values that none of them has taken.
+    mutating func recycle(_ number: Int32) -> [PinnedValue] {
         // A transaction's read of this core's shard may be answered within its turn.
         if ordinary == number { ordinary = nil }
         let unused = waves[Int(number)].reset()

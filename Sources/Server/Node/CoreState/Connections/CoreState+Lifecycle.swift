@@ -242,7 +242,7 @@ extension CoreState {
         forgetTransaction(index)
         settleDependencies(index, isClosed: true)
         clients.holdZeroCopyBuffer(index)
-        endLoans(index, isClosed: true)
+        endPins(index, isClosed: true)
         clients.connections[index] = Connection(socket: .none, id: 0, now: 0)
         own.memory.clientClosed()
     }
@@ -315,7 +315,7 @@ extension CoreState {
     @inline(__always)
     private mutating func recycleBuffer(_ index: ConnectionIndex) {
         clients.connections[index].takenKiB = 0
-        if clients.connections[index].loans.sendingBytes > 0 { endLoans(index, isClosed: false) }
+        if clients.connections[index].pins.sendingBytes > 0 { endPins(index, isClosed: false) }
         if clients.connections[index].inFlight.isMarked, clients.holdZeroCopyBuffer(index) { return }
         var buffer = ByteBuffer()
         swap(&buffer, &clients.connections[index].inFlight)

@@ -183,12 +183,12 @@ extension CoreState {
     mutating func executeHere(_ connection: ConnectionIndex, _ call: borrowing Call) {
         chooseExpiryView(for: call.flags)
         let start = clients.beginReply(connection)
-        var lentBytes = 0
+        var pinnedBytes = 0
         if call.isPlainGet {
-            let loan = Executor.get(call, on: &own.shard, reply: &clients.connections[connection].reply)
-            if let loan { lentBytes = attach(loan, to: connection, since: start) }
-        } else if call.lendsValues {
-            lentBytes = executeLending(connection, call, since: start)
+            let pin = Executor.get(call, on: &own.shard, reply: &clients.connections[connection].reply)
+            if let pin { pinnedBytes = attach(pin, to: connection, since: start) }
+        } else if call.pinsValues {
+            pinnedBytes = executePinning(connection, call, since: start)
         } else if own.effects.isOn {
             executeLogged(connection, call)
         } else {
@@ -196,7 +196,7 @@ extension CoreState {
         }
         let index = StatIndex(call)
         clients.connections[connection].lastCommand = index
-        noteExecution(connection, of: index, replySince: start, call, lentBytes: lentBytes)
+        noteExecution(connection, of: index, replySince: start, call, pinnedBytes: pinnedBytes)
         endReply(connection, since: start)
         if own.shard.awaited.hasWritten, !call.flags.contains(.holdsKeys) { serveWaiters() }
     }

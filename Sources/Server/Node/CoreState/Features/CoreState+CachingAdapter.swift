@@ -164,7 +164,7 @@ extension CoreState {
         }
 
         let batch = singleBatch(call, of: index)
-        batch.body.mayLend = true
+        batch.body.mayPin = true
         let deadline = base.instant.advanced(byMillis: millis)
         caching.beginLeaseWait(of: client, request: batch, for: call.leaseName, owner: owner, until: deadline)
         performCachingActions()

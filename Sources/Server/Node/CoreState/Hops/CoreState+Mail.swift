@@ -126,7 +126,7 @@ extension CoreState {
     private mutating func deliverAll(_ body: borrowing HopBatch.Body) {
         let count = body.requests.count
         precondition(body.answeredCount == count, "a batch has a reply to each request")
-        let bytes = body.replies.buffer.count &+ body.lentBytes
+        let bytes = body.replies.buffer.count &+ body.pinnedBytes
         clients.hopReplyBytes &+= ((count > 1 ? bytes / count : bytes) &- clients.hopReplyBytes) / 4
         body.releaseCharges()
         // If all of its shares have been set aside, their wave may be over by now.
@@ -140,7 +140,7 @@ extension CoreState {
                 if let request = ordering.waves[body.wave].take(Int(share), at: index, of: body) {
                     answer(request: request, of: body.wave)
                 }
-            case .connection(let socket, _) where !body.hasLoans && clients.takesRepliesAtOnce(socket):
+            case .connection(let socket, _) where !body.hasPins && clients.takesRepliesAtOnce(socket):
                 let end = deliverRun(from: index, of: body, to: socket)
                 if end > index { index = end &- 1 } else { deliverOne(index, of: body) }
             default: deliverOne(index, of: body)
@@ -185,9 +185,9 @@ extension CoreState {
         case .nobody, .share: break
         case .connection(let socket, let ticket):
             if own.feedsAOF { noteIfWrite(request, of: socket) }
-            if body.hasLoans, let lent = body.loans(at: index) {
+            if body.hasPins, let pinned = body.pins(at: index) {
                 let isPlainGet = ![.mget, .mcread, .exec].contains(request.command)
-                fulfil(socket, ticket: ticket, with: body.reply(index), lent: lent, isPlainGet: isPlainGet)
+                fulfil(socket, ticket: ticket, with: body.reply(index), pinned: pinned, isPlainGet: isPlainGet)
             } else if !request.flags.contains(.mayBlock) {
                 fulfil(socket, ticket: ticket, with: body.reply(index))
             } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {

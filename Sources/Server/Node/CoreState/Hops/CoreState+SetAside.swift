@@ -12,7 +12,7 @@ extension CoreState {
         let stopped = (batch.waveTime.take() ?? base.expiryPins.timeOfWave(since: batch.mark)).map {
             base.clock.stop(at: $0)
         }
-        batch.body.mayLend = true
+        batch.body.mayPin = true
         serveAll(&batch.body, of: batch.origin, mayWait: false)
         base.expiryPins.end(batch.expiryPin.take())
         if let stopped {

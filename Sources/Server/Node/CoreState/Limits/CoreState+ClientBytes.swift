@@ -20,15 +20,15 @@ extension CoreState {
             sum += min(clients.clientBudget.bytes + clients.clientBudget.backlogBytes, base.tuning.clientBytesMax)
             return own.memory.setClientBytes(sum, spare: spare, at: base.instant)
         }
-        // A lent value counts with its key while it has one.
-        sum += own.shard.orphanedLentBytes
+        // A pinned value counts with its key while it has one.
+        sum += own.shard.orphanedPinnedBytes
         var arriving = ArrivingRequests(limit: base.tuning.maxMemory)
         for index in clients.connections.indices
         where clients.connections[index].flags.intersection([.open, .closing]) == .open {
             // A large value counts on the core that stores it, a moment before this copy is freed.
             sum +=
                 clients.connections[index].bufferBytes - clients.connections[index].order.largeRequestBytes
-                - clients.connections[index].loans.byteCount + stateBytes(of: index)
+                - clients.connections[index].pins.byteCount + stateBytes(of: index)
             arriving.add(
                 clients.connections[index].carry.residentBytes, awaiting: clients.connections[index].parser.awaitedLength)
             if let request = clients.connections[index].memcached?.session.arrivingRequest {
@@ -61,8 +61,8 @@ extension Connection {
     package var inputCapacity: Int {
         carry.residentBytes + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0)
     }
-    /// Bytes of buffers for what it is answered. Lent values count too.
-    package var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity + loans.byteCount }
+    /// Bytes of buffers for what it is answered. Pinned values count too.
+    package var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity + pins.byteCount }
     /// Bytes of all that it has asked and is answered, also on the way to other cores.
     var bufferBytes: Int { inputCapacity + outputCapacity + order.bytesKept }
 }
@@ -135,13 +135,13 @@ extension Connection {
     /// The replies that a shared connection is busy reading.
     fileprivate var sharedBacklogBytes: Int {
         guard flags.contains(.throttled) || outputBytes >= OutputSize.throttled else { return 0 }
-        return queuedBytes + sendingBytes + order.parkedBytes + loans.parkedBytes
+        return queuedBytes + sendingBytes + order.parkedBytes + pins.parkedBytes
     }
 
     /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.
     fileprivate var usedBytes: Int {
         MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + queuedBytes
-            + sendingBytes + order.parkedBytes + loans.parkedBytes + (memcached?.session.pendingBytes ?? 0)
+            + sendingBytes + order.parkedBytes + pins.parkedBytes + (memcached?.session.pendingBytes ?? 0)
             + (waitsOpenEnded ? Int(order.awaitedBytes) : 0)
     }
 }

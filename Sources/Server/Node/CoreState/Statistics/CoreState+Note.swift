@@ -10,11 +10,11 @@ extension CoreState {
     @inline(__always)
     mutating func noteExecution(
         _ connection: ConnectionIndex, of index: StatIndex, replySince start: Int, _ call: borrowing Call,
-        lentBytes: Int = 0
+        pinnedBytes: Int = 0
     ) {
         let spent = base.statistics.noteCall(index, tracksLatency: base.tuning.tracksLatency)
         if spent >= base.tuning.noteworthyCycles { noteSlow(spent, call, for: connection) }
-        let bytes = clients.connections[connection].reply.buffer.count &- start &+ lentBytes
+        let bytes = clients.connections[connection].reply.buffer.count &- start &+ pinnedBytes
         if call.arguments.bytes.byteCount &+ bytes >= base.tuning.noteworthyBytes,
             !clients.connections[connection].flags.contains(.scriptClient)
         {

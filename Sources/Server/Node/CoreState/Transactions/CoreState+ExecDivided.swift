@@ -130,7 +130,7 @@ extension CoreState {
         if account != nil { batch.body.charge(last: count, to: account) }
         base.followTime(to: Cycles.now())
         let isAborted = isAborted(transaction)
-        batch.body.mayLend = true
+        batch.body.mayPin = true
         if !isAborted {
             executeAsOne(at: base.clock.time) { $0.serveAll(&batch.body, of: batch.origin, mayWait: false) }
         }
@@ -142,8 +142,8 @@ extension CoreState {
             clients.connections[index].reply.array(count)
             let headerBytes = clients.connections[index].reply.buffer.count - start
             batch.body.writeReplies(to: &clients.connections[index].reply)
-            if batch.body.hasLoans {
-                attach(batch.body.lentValues(from: headerBytes), to: index, since: start, isPlainGet: false)
+            if batch.body.hasPins {
+                attach(batch.body.pinnedValues(from: headerBytes), to: index, since: start, isPlainGet: false)
             }
         }
         base.outbox.recycle(batch)

@@ -250,25 +250,25 @@ extension CoreState {
         let request = ordering.waves[wave].requests[number]
         let (client, ticket, version) = request.client
         var reply = ordering.borrowWriter(version: version)
-        var lent: [LentValue] = []
-        ordering.waves[wave].write(number, to: &reply, lent: &lent)
+        var pinned: [PinnedValue] = []
+        ordering.waves[wave].write(number, to: &reply, pinned: &pinned)
         for command in request.commands where request.refusedShare == nil {
             note(ordering.waves[wave].commands[command], of: wave, client)
         }
         if request.isWrite { noteWrite(of: client) }
         // Each share has been within the limit, but all together may not be.
-        if reply.buffer.count >= OutputSize.worthChecking || !lent.isEmpty, !request.isTransaction,
+        if reply.buffer.count >= OutputSize.worthChecking || !pinned.isEmpty, !request.isTransaction,
             clients.isCurrent(client), let account = clients.connections[client.index].account,
-            !ReplyCharge(account).admit(reply.buffer.count + lent.byteCount)
+            !ReplyCharge(account).admit(reply.buffer.count + pinned.byteCount)
         {
-            own.endLoans(of: exchange(&lent, with: []), &base)
+            own.endPins(of: exchange(&pinned, with: []), &base)
             reply.buffer.removeAll()
             reply.buffer.append(ReplyCharge.placeholder)
         }
-        if lent.isEmpty {
+        if pinned.isEmpty {
             fulfil(client, ticket: ticket, with: reply.buffer.bytes)
         } else {
-            fulfil(client, ticket: ticket, with: reply.buffer.bytes, lent: lent, isPlainGet: false)
+            fulfil(client, ticket: ticket, with: reply.buffer.bytes, pinned: pinned, isPlainGet: false)
         }
         ordering.giveBack(&reply)
     }
@@ -296,6 +296,6 @@ extension CoreState {
         guard ordering.waves[wave].awaited == 0 else { return }
         if ordering.waves[wave].hasWrites { base.node.multiWrites.end(on: base.id) }
         let unused = ordering.waves.recycle(wave)
-        if !unused.isEmpty { own.endLoans(of: unused, &base) }
+        if !unused.isEmpty { own.endPins(of: unused, &base) }
     }
 }

@@ -111,7 +111,7 @@ extension CoreState {
             ? base.clock.stop(at: step.time) : base.clock.stop(at: wave.isReplayed ? base.now : step.now(of: part))
         batch.body.lateMillisOfShares = step.isDoneInFirstPhase ? 0 : step.time.lateMillis
         // A wave of one command may run on a borrowed shard.
-        batch.body.mayLend = wave.command == nil
+        batch.body.mayPin = wave.command == nil
         let isLeftToOrigin = wave.isVerbatim && own.effects.isOn && !part.audience.isEmpty
         let (changes, author) = (own.shard.changes, own.shard.observation.author)
         if isLeftToOrigin { own.effects.isOn = false }

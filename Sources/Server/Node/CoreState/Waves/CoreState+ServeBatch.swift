@@ -13,7 +13,7 @@ extension CoreState {
         base.statistics.counters.hopBatchesServed += 1
         base.statistics.counters.hopsServed &+= UInt64(batch.body.requests.count)
         let stopped = batch.timeOfHolders.map { base.clock.stop(at: $0) }
-        batch.body.mayLend = true
+        batch.body.mayPin = true
         serveAll(&batch.body, of: batch.origin, mayWait: true)
         servedBytes += batch.body.replies.buffer.count
         if let stopped { base.clock.resume(stopped) }
@@ -92,21 +92,21 @@ extension CoreState {
     private mutating func serveOne(
         at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, isPlain: Bool
     ) {
-        let (charge, mayLend) = (isPlain ? nil : body.charge(at: index), body.mayLend)
+        let (charge, mayPin) = (isPlain ? nil : body.charge(at: index), body.mayPin)
         let spent = serve(
-            at: index, &body.requests, &body.replies, charge: charge, mayLend: mayLend, of: origin,
+            at: index, &body.requests, &body.replies, charge: charge, mayPin: mayPin, of: origin,
             isPlain: isPlain)
         if !isPlain, body.requests[index].flags.contains(.mayBlock), let wait = body.replies.takeWait() {
             body.note(wait, at: index)
         }
-        if own.shard.loans != nil { own.keepLoans(in: &body, base) }
+        if own.shard.pins != nil { own.keepPins(in: &body, base) }
         if spent >= base.tuning.noteworthyCycles { base.noteSlow(spent, at: index, in: &body, of: origin) }
         if own.shard.awaited.hasWritten, !body.requests[index].flags.contains(.holdsKeys) { serveWaiters() }
     }
 
 
 
-    /// Returns the cycles spent, and leaves lent values in `shard.loans`.
+    /// Returns the cycles spent, and leaves pinned values in `shard.pins`.
     /// Takes the fields of the batch one by one, since a borrow of the request would keep its replies from being written.
     #if compiler(>=6.3)
         @inline(always)
@@ -115,7 +115,7 @@ extension CoreState {
     #endif
     private mutating func serve(
         at index: Int, _ requests: inout RequestBlock, _ replies: inout ReplyWriter, charge: ReplyCharge?,
-        mayLend: Bool, of origin: CoreID, isPlain: Bool
+        mayPin: Bool, of origin: CoreID, isPlain: Bool
     ) -> UInt64 {
         let request = requests[index]
         chooseExpiryView(for: request.flags)
@@ -125,15 +125,15 @@ extension CoreState {
         let arguments = requests.arguments(of: request)
         let call = request.call(arguments, at: base.clock.time, base.tuning, random: base.statistics.chance)
         if !isPlain { own.attribute(request, call, of: origin) }
-        if mayLend, call.lendsValues, request.asker.takesLoans { own.shard.loans = [] }
+        if mayPin, call.pinsValues, request.asker.takesPins { own.shard.pins = [] }
         let answersByKey = isShare && call.command == .mget
         if !isPlain, request.flags.contains(.checksKeys),
             let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
         {
             replies.error(error)
-        } else if call.isPlainGet, mayLend, case .connection = request.asker {
-            if let loan = Executor.get(call, on: &own.shard, reply: &replies) {
-                own.shard.loans = [PlacedLoan(loan, frameEnd: replies.buffer.count)]
+        } else if call.isPlainGet, mayPin, case .connection = request.asker {
+            if let pin = Executor.get(call, on: &own.shard, reply: &replies) {
+                own.shard.pins = [PlacedPin(pin, frameEnd: replies.buffer.count)]
             }
         } else if answersByKey {
             // If this MGET finds a key expired, the DEL must enter the journal in its transaction's block, after any SWAPDB of that
@@ -155,14 +155,14 @@ extension CoreState {
         }
         if !isPlain { own.endAttribution() }
         let spent = base.noteServed(call, of: request.asker, replies, since: start)
-        if own.shard.loans?.isEmpty == true { own.shard.loans = nil }
-        let lentBytes = own.shard.loans == nil ? 0 : own.bytesOfLoans
+        if own.shard.pins?.isEmpty == true { own.shard.pins = nil }
+        let pinnedBytes = own.shard.pins == nil ? 0 : own.bytesOfPins
         noteTraffic(
-            call.command, call.arguments, spent, replies.buffer.count &- start &+ lentBytes,
+            call.command, call.arguments, spent, replies.buffer.count &- start &+ pinnedBytes,
             of: request.asker, on: origin)
         if let charge {
             let keyCount = answersByKey ? call.arguments.count - 1 : 0
-            own.end(charge, of: &replies, since: start, lentBytes: lentBytes, keyCount: keyCount)
+            own.end(charge, of: &replies, since: start, pinnedBytes: pinnedBytes, keyCount: keyCount)
         }
         if !isPlain, isShare, request.isServedApart, !answersByKey {
             own.answerLengths.append(replies.buffer.count - start)

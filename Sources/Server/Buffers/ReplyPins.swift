@@ -2,73 +2,73 @@ import Hooks
 import Keyspace
 import Wire
 
-/// A large value that a shard has lent for a reply, and the core that has to end the loan.
-package struct LentValue: Sendable {
-    package let loan: ValueLoan
+/// A large value that a shard has pinned for a reply, and the core that has to end the pin.
+package struct PinnedValue: Sendable {
+    package let pin: ValuePin
     package let owner: CoreID
     /// Where it belongs among the bytes that have its frame.
     package var offset: Int
 
     /// - Parameter start: where those bytes begin in the buffer into which the shard has written.
-    package init(_ placed: PlacedLoan, from owner: CoreID, since start: Int) {
-        (loan, self.owner, offset) = (placed.loan, owner, placed.offset - start)
+    package init(_ placed: PlacedPin, from owner: CoreID, since start: Int) {
+        (pin, self.owner, offset) = (placed.pin, owner, placed.offset - start)
     }
 
-    package func moved(by distance: Int) -> LentValue {
+    package func moved(by distance: Int) -> PinnedValue {
         var value = self
         value.offset += distance
         return value
     }
 }
 
-extension [LentValue] {
-    package var byteCount: Int { reduce(0) { $0 + $1.loan.byteCount } }
+extension [PinnedValue] {
+    package var byteCount: Int { reduce(0) { $0 + $1.pin.byteCount } }
 
     /// Appends the bytes that have the frames of these values, with the values in them.
     package func fill(_ frames: RawSpan, into whole: inout ByteBuffer) {
         whole.reserve(frames.byteCount + byteCount)
         var start = 0
         for value in self {
-            let loan = value.loan
+            let pin = value.pin
             whole.append(frames.extracting(start..<value.offset))
-            whole.append(loan.bytes)
+            whole.append(pin.bytes)
             start = value.offset
         }
         whole.append(frames.from(start))
     }
 }
 
-/// The lent values among the replies of a batch, which has only their frames. Travels with the batch.
-package struct BatchLoans: Sendable {
+/// The pinned values among the replies of a batch, which has only their frames. Travels with the batch.
+package struct BatchPins: Sendable {
     package var byteCount = 0
-    private var values: [Int: [LentValue]] = [:]
+    private var values: [Int: [PinnedValue]] = [:]
 
     package init() {}
 
     /// The values of the reply to a request.
-    package subscript(request: Int) -> [LentValue]? { values[request] }
+    package subscript(request: Int) -> [PinnedValue]? { values[request] }
 
-    package mutating func add(_ lent: [LentValue], request: Int) {
-        values[request, default: []] += lent
-        byteCount += lent.byteCount
+    package mutating func add(_ pinned: [PinnedValue], request: Int) {
+        values[request, default: []] += pinned
+        byteCount += pinned.byteCount
     }
 }
 
-/// The lent values among one connection's replies. Lives on the connection's core.
+/// The pinned values among one connection's replies. Lives on the connection's core.
 ///
-/// The reply buffer holds only their frames, so offsets into it mean what they do without loans:
+/// The reply buffer holds only their frames, so offsets into it mean what they do without pins:
 ///
 ///     +OK\r\n $524288\r\n \r\n :1\r\n
 ///                        ▲ the value is sent here
 ///
 /// Bound: the values count as the connection's output, which is limited.
-@usableFromInline package struct ReplyLoans {
+@usableFromInline package struct ReplyPins {
     @usableFromInline final class Values {
         /// Of the replies that wait in `ReplyOrder`, by ticket.
-        var parked: [UInt32: [LentValue]] = [:]
-        var queued: [LentValue] = []
+        var parked: [UInt32: [PinnedValue]] = [:]
+        var queued: [PinnedValue] = []
         /// In flight or dropped.
-        var leaving: [LentValue] = []
+        var leaving: [PinnedValue] = []
         @usableFromInline var parkedBytes = 0
         @usableFromInline var queuedBytes = 0
         @usableFromInline var sendingBytes = 0
@@ -89,27 +89,27 @@ package struct BatchLoans: Sendable {
     package var byteCount: Int { parkedBytes + queuedBytes + sendingBytes }
 
     /// Where the frame of the first value ends in the reply buffer.
-    package var firstFrameEnd: Int? { values?.queued.first.map { $0.offset + Int($0.loan.trailerBytes) } }
+    package var firstFrameEnd: Int? { values?.queued.first.map { $0.offset + Int($0.pin.trailerBytes) } }
 
     /// Adds the values of a reply that begins at this offset of the reply buffer, behind all others.
-    package mutating func add(_ lent: [LentValue], at start: Int) {
+    package mutating func add(_ pinned: [PinnedValue], at start: Int) {
         if values == nil { values = Values() }
-        values?.queued += lent.lazy.map { $0.moved(by: start) }
-        values?.queuedBytes += lent.byteCount
+        values?.queued += pinned.lazy.map { $0.moved(by: start) }
+        values?.queuedBytes += pinned.byteCount
     }
 
     /// Adds the values of a reply that is not in the reply buffer yet.
-    package mutating func park(_ lent: [LentValue], ticket: UInt32) {
+    package mutating func park(_ pinned: [PinnedValue], ticket: UInt32) {
         if values == nil { values = Values() }
-        values?.parked[ticket] = lent
-        values?.parkedBytes += lent.byteCount
+        values?.parked[ticket] = pinned
+        values?.parkedBytes += pinned.byteCount
     }
 
     /// The reply for a ticket enters the reply buffer at this offset.
     package mutating func unpark(ticket: UInt32, at start: Int) {
-        guard let lent = values?.parked.removeValue(forKey: ticket) else { return }
-        values?.parkedBytes -= lent.byteCount
-        add(lent, at: start)
+        guard let pinned = values?.parked.removeValue(forKey: ticket) else { return }
+        values?.parkedBytes -= pinned.byteCount
+        add(pinned, at: start)
     }
 
     /// The replies are discarded, and nothing more is sent.
@@ -119,8 +119,8 @@ package struct BatchLoans: Sendable {
         (values.queued, values.queuedBytes, values.parked, values.parkedBytes) = ([], 0, [:], 0)
     }
 
-    /// So many bytes have left the front of the reply buffer. Returns their values, whose loans the caller has to end.
-    package mutating func take(before count: Int) -> [LentValue] {
+    /// So many bytes have left the front of the reply buffer. Returns their values, whose pins the caller has to end.
+    package mutating func take(before count: Int) -> [PinnedValue] {
         guard let values else { return [] }
         let taken = Array(values.queued.prefix { $0.offset < count })
         values.queued = values.queued.dropFirst(taken.count).map { $0.moved(by: -count) }
@@ -140,9 +140,9 @@ package struct BatchLoans: Sendable {
         var start = 0
         for value in taken {
             unsafe parts.append(UnsafeRawBufferPointer(rebasing: frames[start..<value.offset]))
-            // The address holds until the loan ends.
-            let loan = value.loan
-            unsafe loan.bytes.withUnsafeBytes { unsafe parts.append($0) }
+            // The address holds until the pin ends.
+            let pin = value.pin
+            unsafe pin.bytes.withUnsafeBytes { unsafe parts.append($0) }
             start = value.offset
         }
         unsafe parts.append(UnsafeRawBufferPointer(rebasing: frames[start...]))
@@ -150,7 +150,7 @@ package struct BatchLoans: Sendable {
     }
 
     /// The send has ended. Returns the values that the connection needs no more.
-    package mutating func endSend(isClosed: Bool) -> [LentValue] {
+    package mutating func endSend(isClosed: Bool) -> [PinnedValue] {
         if isClosed { dropQueued() }
         guard let values else { return [] }
         let ended = values.leaving

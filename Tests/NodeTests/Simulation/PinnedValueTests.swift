@@ -4,7 +4,7 @@ import Testing
 @testable import Node
 
 /// Large values that are sent from their shard. The simulated ring traps if their bytes change during a send.
-@Suite struct LentValueTests {
+@Suite struct PinnedValueTests {
     private static let old = String(repeating: "a", count: 70_000)
     private static let new = String(repeating: "b", count: 70_000)
 
@@ -36,8 +36,8 @@ import Testing
             reader.window = 100
             reader.send(RequestText.bytes(request) + RequestText.bytes(["PING"]))
             harness.settle()
-            let lentBytes = harness.cores[owner].state.own.shard.lentBytes
-            #expect(lentBytes > 0)
+            let pinnedBytes = harness.cores[owner].state.own.shard.pinnedBytes
+            #expect(pinnedBytes > 0)
             for command in commands { #expect(!harness.ask(writer, command).hasPrefix("-"), "\(command[0])") }
             // It would take the block if that were free.
             #expect(
@@ -70,16 +70,16 @@ import Testing
             ((isBehind ? [["GET", harness.tag(of: 2)]] : []) + [read, ["PING"]]).flatMap(RequestText.bytes))
         for _ in 0..<20 { harness.step(except: 2) }
         harness.settle()
-        #expect(harness.sum { UInt64($0.shard.lentBytes) } >= UInt64(keys.count * Self.old.count))
-        #expect(harness.sum { UInt64($0.shard.orphanedLentBytes) } == 0)
+        #expect(harness.sum { UInt64($0.shard.pinnedBytes) } >= UInt64(keys.count * Self.old.count))
+        #expect(harness.sum { UInt64($0.shard.orphanedPinnedBytes) } == 0)
         for key in keys { #expect(harness.ask(writer, ["SET", key, Self.new]) == "+OK\r\n") }
         #expect(
-            harness.sum { UInt64($0.shard.orphanedLentBytes) } == harness.sum { UInt64($0.shard.lentBytes) })
+            harness.sum { UInt64($0.shard.orphanedPinnedBytes) } == harness.sum { UInt64($0.shard.pinnedBytes) })
         reader.window = .max
         harness.settle()
         let isWhole = reader.read() == Array((expected + "+PONG\r\n").utf8)
         #expect(isWhole && harness.leftOvers == [])
-        #expect(harness.sum { UInt64($0.shard.orphanedLentBytes) } == 0)
+        #expect(harness.sum { UInt64($0.shard.orphanedPinnedBytes) } == 0)
     }
 
     @Test(arguments: 1...UInt64(6)) func aClientThatLeavesEndsItsLoans(seed: UInt64) throws {
