@@ -129,12 +129,12 @@ package struct CoreMemory {
         Self.take(&whole.output, &debtors, &actions)
     }
 
-    /// A slice at the moment a call releases the whole shard.
-    package mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
-        if settings.limit > 0 { withEvictor(of: .all) { $0.evictBetweenCalls(on: &shard, at: now) } }
+    /// A slice at the moment a step releases the whole shard.
+    package mutating func evictBetweenSteps(on shard: inout Shard, at now: UnixMillis) {
+        if settings.limit > 0 { withEvictor(of: .all) { $0.evictBetweenSteps(on: &shard, at: now) } }
         let end = Cycles.now() &+ Cycles.ticks(micros: EvictionWork.microsPerTurn)
         for group in groups.due where groups.areEnforced && Cycles.now() < end {
-            withEvictor(of: .group(group)) { $0.evictBetweenCalls(on: &shard, at: now) }
+            withEvictor(of: .group(group)) { $0.evictBetweenSteps(on: &shard, at: now) }
             review(group, on: &shard)
         }
     }

@@ -6,10 +6,10 @@ import Testing
 @Suite struct LockTableTests {
     private typealias Table = LockTable<Int, Int>
 
-    /// The rule by itself: whoever came may run when no call that came earlier and is not finished wants the same.
+    /// The rule by itself: whoever came may run when no step that came earlier and is not finished wants the same.
     private struct Model {
         enum Kind: Equatable {
-            case call(Int)
+            case step(Int)
             case request(Int)
         }
 
@@ -23,16 +23,16 @@ import Testing
                 guard let keys, let others = other.keys else { return true }
                 return !keys.isDisjoint(with: others)
             }
-            var isCall: Bool { if case .call = kind { true } else { false } }
+            var isStep: Bool { if case .step = kind { true } else { false } }
             /// Others wait for it: a request does too that waits for several keys.
-            var holds: Bool { isCall || keys?.count != 1 }
+            var holds: Bool { isStep || keys?.count != 1 }
         }
 
-        /// Unfinished calls and waiting requests, oldest first.
+        /// Unfinished steps and waiting requests, oldest first.
         var items: [Item] = []
 
         var holders: [Int] {
-            items.compactMap { if $0.isGranted, case .call(let id) = $0.kind { id } else { nil } }
+            items.compactMap { if $0.isGranted, case .step(let id) = $0.kind { id } else { nil } }
         }
 
         func isLocked(_ key: UInt64) -> Bool {
@@ -44,13 +44,13 @@ import Testing
             var granted: [Kind] = []
             for index in items.indices where !items[index].isGranted {
                 let isFree = !items[..<index].contains {
-                    ($0.isCall || !$0.isGranted) && $0.conflicts(with: items[index])
+                    ($0.isStep || !$0.isGranted) && $0.conflicts(with: items[index])
                 }
                 guard isFree else { continue }
                 items[index].isGranted = true
                 granted.append(items[index].kind)
             }
-            items.removeAll { $0.isGranted && !$0.isCall }
+            items.removeAll { $0.isGranted && !$0.isStep }
             return granted
         }
     }
@@ -69,9 +69,9 @@ import Testing
                 let keys = (0...random.below(4)).map { _ in UInt64(random.below(6)) }
                 let (place, holds) = table.announce(step, keys: isWhole ? nil : keys.map { .init(hash: $0) })
                 places[step] = place
-                model.items.append(.init(kind: .call(step), keys: isWhole ? nil : Set(keys)))
+                model.items.append(.init(kind: .step(step), keys: isWhole ? nil : Set(keys)))
                 #expect(
-                    model.grant() == (holds ? [.call(step)] : []), "seed \(seed), step \(step): announcing")
+                    model.grant() == (holds ? [.step(step)] : []), "seed \(seed), step \(step): announcing")
             case 3...6:
                 let isWhole = random.once(in: 12)
                 let keys = Set((0...random.below(3)).map { _ in UInt64(random.below(6)) })
@@ -103,14 +103,14 @@ import Testing
         _ requestKeys: [Int: Set<UInt64>],
         _ when: String
     ) {
-        guard let place else { preconditionFailure("a call that holds its keys has a place") }
+        guard let place else { preconditionFailure("a step that holds its keys has a place") }
         let grants: [Model.Kind] = table.finish(place).map {
             switch $0 {
-            case .call(let id): .call(id)
+            case .step(let id): .step(id)
             case .request(let request): .request(request)
             }
         }
-        model.items.removeAll { $0.kind == .call(id) }
+        model.items.removeAll { $0.kind == .step(id) }
         let expected = model.grant()
         #expect(
             grants.count == expected.count && expected.allSatisfy(grants.contains),

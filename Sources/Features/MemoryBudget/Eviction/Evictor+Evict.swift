@@ -58,7 +58,7 @@ extension Evictor {
 
     /// Evicts for a slice of time when a step releases the whole shard. No key is in use then, even if another step is waiting for the
     /// shard.
-    mutating func evictBetweenCalls(on shard: inout Shard, at now: UnixMillis) {
+    mutating func evictBetweenSteps(on shard: inout Shard, at now: UnixMillis) {
         _ = payDebt(atMost: .max, sparingNewest: false, from: &shard, locks: NoLocks(), at: now)
     }
 

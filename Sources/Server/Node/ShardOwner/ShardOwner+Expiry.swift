@@ -41,11 +41,11 @@ extension ShardOwner {
         base.statistics.expirySlicesCutShort += 1
     }
 
-    /// While a call holds the whole shard, a DEL has no certain place in the journal: before a SWAPDB, or after it.
+    /// While a step holds the whole shard, a DEL has no certain place in the journal: before a SWAPDB, or after it.
     var isExpirySuspended: Bool { effects.isOn && locks.isWholeShardHeld }
 
-    /// A slice of expiry at the moment such a call releases the shard.
-    mutating func expireBetweenCalls(_ base: borrowing CoreBase) {
+    /// A slice of expiry at the moment such a step releases the shard.
+    mutating func expireBetweenSteps(_ base: borrowing CoreBase) {
         guard expiresActively(base), shard.isDue(at: timeToExpire(base)) else { return }
         _ = shard.expire(at: timeToExpire(base), atMost: BackgroundState.expiriesPerSlice)
     }

@@ -141,11 +141,11 @@ extension ShardOwner {
     @inline(__always)
     mutating func noteMove(of bytes: Int) { if bytes > 0 { memory.beginMove(of: bytes) } }
 
-    mutating func evictBetweenCalls(_ mode: NodeMode, _ base: inout CoreBase) {
+    mutating func evictBetweenSteps(_ mode: NodeMode, _ base: inout CoreBase) {
         guard base.tuning.maxMemory > 0 || memory.groups.areEnforced, base.tuning.eviction.policy != .noEviction,
             !mode.keepsAllKeys, !base.conditions.contains(.loading)
         else { return }
-        memory.evictBetweenCalls(on: &shard, at: base.now)
+        memory.evictBetweenSteps(on: &shard, at: base.now)
         performMemoryActions(&base)
     }
 

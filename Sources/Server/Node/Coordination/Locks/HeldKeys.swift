@@ -9,7 +9,7 @@ struct HeldKeys {
     }
 
     private static let capacityMin = 64
-    /// After a call with more keys than fit into this the table does not keep its size.
+    /// After a step with more keys than fit into this the table does not keep its size.
     private static let capacityKept = 8192
 
     /// A power of two of them, at most half full.

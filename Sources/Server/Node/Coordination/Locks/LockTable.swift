@@ -8,39 +8,39 @@ struct LockKey: Hashable, Sendable {
 /// Decides in which order the steps and the ordinary requests of one core may touch the keys of its
 /// shard. A pure machine: it is told what arrives and what has finished, and answers what may run now.
 ///
-/// **Why this gives one order.** Multi-shard calls are announced behind fences, which all cores open in
-/// one order (`PostOffice`). So if two calls meet at two shards, they stand in both queues in the same
+/// **Why this gives one order.** Multi-shard steps are announced behind fences, which all cores open in
+/// one order (`PostOffice`). So if two steps meet at two shards, they stand in both queues in the same
 /// order: whoever is first at one shard is first at the other, and nobody can wait in a circle.
 ///
-/// **Why nobody sees half a call.** A call holds a key from its arrival at the shard until its writes are done
-/// there; it writes only when it has arrived everywhere. A reader that finds a key locked waits behind the call.
+/// **Why nobody sees half a step.** A step holds a key from its arrival at the shard until its writes are done
+/// there; it writes only when it has arrived everywhere. A reader that finds a key locked waits behind the step.
 /// So a reader that saw one new value can only find the other keys new, or locked and then new.
 ///
-/// A key's queue, oldest first; the head holds the key if it is a call:
+/// A key's queue, oldest first; the head holds the key if it is a step:
 ///
-///     a ─▶ [call 7, GET, call 9]        b ─▶ [call 7]        c ─▶ [call 9, SET]
+///     a ─▶ [step 7, GET, step 9]        b ─▶ [step 7]        c ─▶ [step 9, SET]
 ///
 /// A request with several keys (`DEL a b`, both of this shard) that finds one of them held stands in all their queues
 /// until it leads them, and then passes at once.
 ///
-/// A call that takes the whole shard (FLUSHALL, SWAPDB) closes the gate: it starts when all queues have run dry,
+/// A step that takes the whole shard (FLUSHALL, SWAPDB) closes the gate: it starts when all queues have run dry,
 /// and everything that came after it waits behind the gate, in order of arrival. A request that looks at the whole shard (a step
 /// of SCAN) does the same, and passes at once.
 ///
 /// Bound: each waiting request blocks its connection or belongs to a batch of another core's turn, so the queues
 /// hold at most what the connections of the node may have outstanding.
-package struct LockTable<Call, Request> {
+package struct LockTable<Step, Request> {
     typealias Key = LockKey
 
     /// What may run now, in this order.
     enum Grant {
-        /// The call has arrived: it holds all its keys here.
-        case call(Call)
+        /// The step has arrived: it holds all its keys here.
+        case step(Step)
         /// An ordinary request that waited.
         case request(Request)
     }
 
-    /// Where a call stands, until it has finished; or a request that waits for several keys.
+    /// Where a step stands, until it has finished; or a request that waits for several keys.
     struct Place {
         let index: Int
 
@@ -55,12 +55,12 @@ package struct LockTable<Call, Request> {
         var isWholeShard = false
         /// Keys whose queue it does not lead yet.
         var keysAwaited = 0
-        /// The call holds its keys only to keep a place, and has not looked at them.
+        /// The step holds its keys only to keep a place, and has not looked at them.
         var isUnused = false
 
         init() {}
 
-        var isCall: Bool { if case .call = who { true } else { false } }
+        var isStep: Bool { if case .step = who { true } else { false } }
     }
 
     enum Waiter {
@@ -104,17 +104,17 @@ package struct LockTable<Call, Request> {
     var freeLines: [Int32] = []
     var gate: [Gated] = []
     var wholeShardHolder: Int?
-    /// No call is here: requests need not ask.
+    /// No step is here: requests need not ask.
     package var isIdle = true
 
     init() {}
 
     var isGateClosed: Bool { wholeShardHolder != nil || !gate.isEmpty }
 
-    /// A call has been announced. Returns its place, and whether it holds its keys at once.
+    /// A step has been announced. Returns its place, and whether it holds its keys at once.
     /// - Parameter keys: its keys on this shard; nil for the whole shard.
-    mutating func announce(_ call: Call, keys: [Key]?) -> (place: Place, holds: Bool) {
-        let index = makeEntry(.call(call), keys)
+    mutating func announce(_ step: Step, keys: [Key]?) -> (place: Place, holds: Bool) {
+        let index = makeEntry(.step(step), keys)
         var holds = false
         if isGateClosed || keys == nil && held.count > 0 {
             gate.append(.place(index))
@@ -128,42 +128,42 @@ package struct LockTable<Call, Request> {
         return (Place(index: index), holds)
     }
 
-    /// The keys of a call that has not finished; nil for the whole shard.
+    /// The keys of a step that has not finished; nil for the whole shard.
     func keys(of place: Place) -> [Key]? {
         entries[place.index].isWholeShard ? nil : entries[place.index].keys
     }
 
-    /// While a call does not use its keys, they may be evicted.
+    /// While a step does not use its keys, they may be evicted.
     mutating func setUnused(_ isUnused: Bool, _ place: Place?) {
         if let place { entries[place.index].isUnused = isUnused }
     }
 
-    /// Whether one call holds all keys.
+    /// Whether one step holds all keys.
     var isWholeShardHeld: Bool { wholeShardHolder != nil }
 
-    /// Whether anybody waits for a call that holds or wants the whole shard.
+    /// Whether anybody waits for a step that holds or wants the whole shard.
     var hasWaitingAtGate: Bool { !gate.isEmpty }
 
-    /// The call that holds a key, or the whole shard.
-    func holder(of key: Key?) -> Call? {
+    /// The step that holds a key, or the whole shard.
+    func holder(of key: Key?) -> Step? {
         guard
             let index = wholeShardHolder
                 ?? key.flatMap({ held.index(of: $0.hash) }).map({ Int(held[$0].head) }),
-            case .call(let call) = entries[index].who
+            case .step(let step) = entries[index].who
         else { return nil }
-        return call
+        return step
     }
 
     /// Whether a request for `key` must wait.
     func isLocked(_ key: Key) -> Bool { isGateClosed || held.index(of: key.hash) != nil }
 
-    /// Whether a call holds the whole shard or waits for it.
+    /// Whether a step holds the whole shard or waits for it.
     package var isWholeShardLocked: Bool { isGateClosed }
 
     /// Whether a request for these keys must wait; nil for one that looks at the whole shard.
     func areLocked(_ keys: [Key]?) -> Bool { keys?.contains(where: isLocked) ?? !isIdle }
 
-    /// Puts a request behind the calls that hold one of its keys; a later `finish` returns it.
+    /// Puts a request behind the steps that hold one of its keys; a later `finish` returns it.
     mutating func wait(_ request: Request, for keys: [Key]?) {
         precondition(areLocked(keys), "a request waits for keys that nobody holds")
         guard let keys else { return gate.append(.place(makeEntry(.request(request), nil))) }
@@ -177,7 +177,7 @@ package struct LockTable<Call, Request> {
         }
     }
 
-    /// All calls that have a place, whether they hold their keys or not, and all requests that wait.
+    /// All steps that have a place, whether they hold their keys or not, and all requests that wait.
     var visitors: [Grant] {
         var all = entries.compactMap(\.who)
         for line in lines {
@@ -187,10 +187,10 @@ package struct LockTable<Call, Request> {
         return all
     }
 
-    /// The call that holds the whole shard keeps only these keys. Returns what may run now, in order.
+    /// The step that holds the whole shard keeps only these keys. Returns what may run now, in order.
     mutating func narrow(_ place: Place, to keys: [Key]) -> [Grant] {
         precondition(
-            wholeShardHolder == place.index && !keys.isEmpty, "a call keeps keys of a shard that it holds")
+            wholeShardHolder == place.index && !keys.isEmpty, "a step keeps keys of a shard that it holds")
         wholeShardHolder = nil
         entries[place.index].isWholeShard = false
         entries[place.index].keys.append(contentsOf: keys)
@@ -200,20 +200,20 @@ package struct LockTable<Call, Request> {
         return grants
     }
 
-    /// The call's work on this shard is done. Returns what may run now, in order.
+    /// The step's work on this shard is done. Returns what may run now, in order.
     mutating func finish(_ place: Place) -> [Grant] {
         var grants: [Grant] = []
         if entries[place.index].isWholeShard {
-            precondition(wholeShardHolder == place.index, "a call finished that does not hold the shard")
+            precondition(wholeShardHolder == place.index, "a step finished that does not hold the shard")
             wholeShardHolder = nil
             freeEntry(place.index)
         } else {
-            precondition(entries[place.index].keysAwaited == 0, "a call finished before it held all its keys")
+            precondition(entries[place.index].keysAwaited == 0, "a step finished before it held all its keys")
             free(place.index, &grants)
         }
         if !gate.isEmpty { openGate(&grants) }
         isIdle = held.count == 0 && !isGateClosed
-        // A call without keys has an entry too.
+        // A step without keys has an entry too.
         if isIdle, entries.count > Self.entriesKept, freeEntries.count == entries.count {
             (entries, freeEntries) = ([], [])
         }
@@ -298,7 +298,7 @@ package struct LockTable<Call, Request> {
                 entries[next].keysAwaited -= 1
                 guard entries[next].keysAwaited == 0 else { return }
                 grant(next, &grants)
-                if !entries[next].isCall { freed.append(next) }
+                if !entries[next].isStep { freed.append(next) }
                 return
             }
         }
@@ -316,7 +316,7 @@ package struct LockTable<Call, Request> {
         grants.append(who)
     }
 
-    /// Lets in what waits at the gate, in order of arrival, up to the next call that wants the whole shard.
+    /// Lets in what waits at the gate, in order of arrival, up to the next step that wants the whole shard.
     mutating func openGate(_ grants: inout [Grant]) {
         guard wholeShardHolder == nil else { return }
         var passed = 0
@@ -334,11 +334,11 @@ package struct LockTable<Call, Request> {
                     return
                 }
                 grant(index, &grants)
-                if entries[index].isCall { wholeShardHolder = index } else { freeEntry(index) }
+                if entries[index].isStep { wholeShardHolder = index } else { freeEntry(index) }
             case .place(let index):
                 guard enqueue(index) else { break }
                 grant(index, &grants)
-                if !entries[index].isCall { free(index, &grants) }
+                if !entries[index].isStep { free(index, &grants) }
             }
             passed += 1
         }
@@ -353,6 +353,6 @@ extension LockTable: KeyLocks {
         guard let index = wholeShardHolder ?? held.index(of: hash).map({ Int(held[$0].head) }) else {
             return false
         }
-        return entries[index].isCall && entries[index].keysAwaited == 0 && !entries[index].isUnused
+        return entries[index].isStep && entries[index].keysAwaited == 0 && !entries[index].isUnused
     }
 }

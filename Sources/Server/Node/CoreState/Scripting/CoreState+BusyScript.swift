@@ -80,7 +80,7 @@ extension CoreState {
         }
         for visitor in own.locks.visitors {
             switch visitor {
-            case .call(let step):
+            case .step(let step):
                 guard step.part(of: base.id).state == .waiting else { continue }
                 if !step.clients.contains(where: { isCaller($0, on: step.origin) }) {
                     refuse(step, with: error)

@@ -134,8 +134,8 @@ extension CoreState {
             if case .relay = step.work { own.recordExpired(of: part, base) }
             if own.locks.keys(of: place) == nil {
                 // Both have waited, and the next step may take the whole shard again.
-                if own.effects.isOn { own.expireBetweenCalls(base) }
-                own.evictBetweenCalls(mode, &base)
+                if own.effects.isOn { own.expireBetweenSteps(base) }
+                own.evictBetweenSteps(mode, &base)
             }
             if !own.waiterQueues.queued.isEmpty { serveDeferredWaiters(after: step) }
             serve(own.locks.finish(place), ended: &ended)
@@ -146,8 +146,8 @@ extension CoreState {
     private mutating func serve(_ grants: [Locks.Grant], ended: inout [Step]) {
         for grant in grants {
             switch grant {
-            case .call(let next) where next.part(of: base.id).state == .refused: ended.append(next)
-            case .call(let next):
+            case .step(let next) where next.part(of: base.id).state == .refused: ended.append(next)
+            case .step(let next):
                 arrive(next)
                 if next.dependence == .alone || next.part(of: base.id).isLast { ended.append(next) }
             case .request(let batch): serveWaiting(batch)
