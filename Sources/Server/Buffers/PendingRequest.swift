@@ -59,7 +59,7 @@ package struct BatchSource {
     /// Its requests in the batch.
     @usableFromInline package var firstRequest: UInt32
     @usableFromInline package var requestsEnd: UInt32
-    /// Where the bytes start that no batch has executed, nor a carry taken.
+    /// Where the bytes start that no batch has executed, nor a query buffer taken.
     @usableFromInline package var parsedStart: Int32
     /// How far it has been parsed.
     @usableFromInline package var parsedEnd: Int32

@@ -22,7 +22,7 @@ import Wire
 /// requests under way fill it.
 @usableFromInline
 package struct ReplyOrder: ~Copyable {
-    /// Above this many places a connection's further requests wait in its carry buffer, whatever the window.
+    /// Above this many places a connection's further requests wait in its query buffer, whatever the window.
     @inlinable package static var capacity: Int { 4096 }
     private static let windowAtFirst = 16
     /// Bytes of replies that may be under way, judged by the latest, and at least as many of requests.

@@ -54,7 +54,7 @@ import Testing
         let request = RequestText.bytes(["SET", harness.tag(of: 1), String(repeating: "v", count: 100_000)])
         for _ in 0..<25 { peer.send(request) }
         while harness.step(except: 1) {}
-        let waiting = harness.cores[0].state.clients.connections[ConnectionIndex(0)].carry.count
+        let waiting = harness.cores[0].state.clients.connections[ConnectionIndex(0)].queryBuffer.count
         #expect(waiting > 0 && waiting < 2 * request.count)
         #expect(harness.ask(peer) == String(repeating: "+OK\r\n", count: 25))
     }

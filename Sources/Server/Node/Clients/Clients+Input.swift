@@ -6,37 +6,37 @@ import Wire
 extension Clients {
     /// Bytes of a connection that cannot be executed now. Much at once is part of a large request or of a long pipeline, which
     /// grows into a buffer that has been large before; little goes where it takes little.
-    mutating func carry(_ bytes: RawSpan, for index: ConnectionIndex) {
-        if bytes.byteCount >= CoreTuning.carryWorthPooling,
-            connections[index].carry.capacity < CoreTuning.carryWorthPooling, let buffer = bufferPool.lend()
+    mutating func bufferInput(_ bytes: RawSpan, for index: ConnectionIndex) {
+        if bytes.byteCount >= CoreTuning.inputWorthPooling,
+            connections[index].queryBuffer.capacity < CoreTuning.inputWorthPooling, let buffer = bufferPool.lend()
         {
-            connections[index].carry.move(into: buffer)
+            connections[index].queryBuffer.move(into: buffer)
         }
-        connections[index].carry.append(bytes)
+        connections[index].queryBuffer.append(bytes)
     }
 
     /// Receives straight into a connection's query buffer.
     mutating func receive(upTo count: Int, from socket: SocketID, _ ring: inout some RingDriver & ~Copyable)
         -> Int
     {
-        connections[socket.index].carry.receive(upTo: count, from: socket, &ring, pool: &bufferPool)
+        connections[socket.index].queryBuffer.receive(upTo: count, from: socket, &ring, pool: &bufferPool)
     }
 
     /// Gives up the beginning of a request if it still lies at the end of `bytes`, and may be parsed there. Returns its length.
-    mutating func dropCarry(ifEndOf bytes: RawSpan, for index: ConnectionIndex, _ base: borrowing CoreBase) -> Int? {
-        guard connections[index].flags.isDisjoint(with: .refusing), connections[index].carry.isEnd(of: bytes)
+    mutating func dropQueryBuffer(ifEndOf bytes: RawSpan, for index: ConnectionIndex, _ base: borrowing CoreBase) -> Int? {
+        guard connections[index].flags.isDisjoint(with: .refusing), connections[index].queryBuffer.isEnd(of: bytes)
         else { return nil }
-        let count = connections[index].carry.count
+        let count = connections[index].queryBuffer.count
         var buffer = ByteBuffer()
-        _ = connections[index].carry.moveOut(to: &buffer)
-        recycle(carried: buffer, base)
+        _ = connections[index].queryBuffer.moveOut(to: &buffer)
+        recycle(buffered: buffer, base)
         connections[index].parser.reset()
         return count
     }
 
     /// A small buffer has not come from the pool, which would fill up with its like.
-    mutating func recycle(carried buffer: consuming ByteBuffer, _ base: borrowing CoreBase) {
-        guard buffer.capacity >= CoreTuning.carryWorthPooling else { return }
+    mutating func recycle(buffered buffer: consuming ByteBuffer, _ base: borrowing CoreBase) {
+        guard buffer.capacity >= CoreTuning.inputWorthPooling else { return }
         bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
     }
 

@@ -24,7 +24,7 @@ extension Clients {
             return
         }
         connections[index].flags.insert(.closingAfterReply)
-        connections[index].carry.removeAll()
+        connections[index].queryBuffer.removeAll()
         addToFlushList(index)
     }
 

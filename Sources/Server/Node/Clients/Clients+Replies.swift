@@ -56,7 +56,7 @@ extension Clients {
     /// Whether another request may wait for its reply. A transaction's are in memory until the last has left.
     @inline(__always)
     func mayAwaitMore(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
-        let bytes = connections[index].flags.contains(.executing) ? .max : base.tuning.blockedCarryLimit
+        let bytes = connections[index].flags.contains(.executing) ? .max : base.tuning.blockedInputLimit
         return !connections[index].order.isFull(repliesTaking: hopReplyBytes, requestBytes: bytes)
     }
 

@@ -4,7 +4,7 @@ import Reactor
 
 // Letting connections go on that have waited.
 extension Clients {
-    /// The connection goes on with what it carries, later in this turn.
+    /// The connection goes on with what it has buffered, later in this turn.
     package mutating func unblock(_ socket: SocketID) {
         guard isCurrent(socket) else { return }
         let index = socket.index
@@ -38,7 +38,7 @@ extension Clients {
         _ = postpone(index)
     }
 
-    /// The connection goes on with what it carries, unless something else is in its way.
+    /// The connection goes on with what it has buffered, unless something else is in its way.
     mutating func goOn(_ index: ConnectionIndex) {
         guard connections[index].flags.isDisjoint(with: .waiting) else { return }
         connections[index].flags.insert(.resuming)

@@ -17,7 +17,7 @@ package struct Clients: ~Copyable {
     var closeList: [SocketID] = []
     /// Connections whose receiving the ring has to stop or start.
     var receiveList: [ReceiveChange] = []
-    /// Connections whose carried requests may run again.
+    /// Connections whose buffered requests may run again.
     var resumeList: [SocketID] = []
     /// Those whose next request may run in the next turn at the earliest.
     var postponed: [SocketID] = []

@@ -26,7 +26,7 @@ package init(rawValue: UInt64) { self.rawValue = rawValue }
         static var closingAfterReply: Self { Self(.closingAfterReply) }
         /// The ring is closing it; nothing more is sent.
         package static var closing: Self { Self(.closing) }
-        /// It has a `WaitReason`: later requests wait in `carry`.
+        /// It has a `WaitReason`: later requests wait in `queryBuffer`.
         package static var blocked: Self { Self(.blocked) }
         /// Stands in the core's flush list.
         static var inFlushList: Self { Self(.inFlushList) }
@@ -74,13 +74,13 @@ package init(rawValue: UInt64) { self.rawValue = rawValue }
         }
         /// Nobody will read its replies: they are dropped, while its commands still run.
         static var dropsOutput: Self { Self(.dropsOutput) }
-        /// Further requests wait in `carry`, for whatever reason.
+        /// Further requests wait in `queryBuffer`, for whatever reason.
         static let waiting: Flags = [.blocked, .throttled, .resuming]
-        /// Receiving is stopped because too much waits in `carry`.
+        /// Receiving is stopped because too much waits in `queryBuffer`.
         static var receivePaused: Self { Self(.receivePaused) }
-        /// Its `carry` was received straight from the socket, so pausing and resuming cost nothing.
+        /// Its `queryBuffer` was received straight from the socket, so pausing and resuming cost nothing.
         static var receivesBulk: Self { Self(.receivesBulk) }
-        /// It does not read what it asked for: later requests wait in `carry` until it does.
+        /// It does not read what it asked for: later requests wait in `queryBuffer` until it does.
         static var throttled: Self { Self(.throttled) }
         /// Something is to be done as soon as the replies have left.
         static let waitingForSend: Flags = [.closingAfterReply, .peerClosed, .throttled, .hasWaitingReads]
@@ -92,7 +92,7 @@ package init(rawValue: UInt64) { self.rawValue = rawValue }
         static var held: Self { Self(.held) }
         /// Its last command blocked it, so the next may too: what is parsed behind that would be parsed again.
         static var stepping: Self { Self(.stepping) }
-        /// Goes on with what it carries, later in this turn or in the next: what comes meanwhile stands behind that.
+        /// Goes on with what it has buffered, later in this turn or in the next: what comes meanwhile stands behind that.
         package static var resuming: Self { Self(.resuming) }
         /// MULTI was said: what follows is queued.
         static var inTransaction: Self { Self(.inTransaction) }

@@ -37,7 +37,7 @@ package struct Connection: ~Copyable {
     var lastActiveAt: Int64
 
     var parser = RequestParser()
-    var carry = QueryBuffer()
+    var queryBuffer = QueryBuffer()
     /// Replies that may be sent.
     package var reply = ReplyWriter(version: .v2)
     /// Replies that are being sent.
@@ -84,17 +84,17 @@ package struct Connection: ~Copyable {
     /// How long it has been there.
     func ageSeconds(at now: UnixMillis) -> Int64 { now.rawValue / 1000 - Int64(createdAt) }
 
-    /// Further requests wait in `carry`.
-    var mustCarry: Bool { !carry.isEmpty || !flags.isDisjoint(with: .refusing) }
+    /// Further requests wait in `queryBuffer`.
+    var mustBuffer: Bool { !queryBuffer.isEmpty || !flags.isDisjoint(with: .refusing) }
 
-    /// So many more bytes will probably complete the request in `carry`: its present argument, and a few short ones.
+    /// So many more bytes will probably complete the request in `queryBuffer`: its present argument, and a few short ones.
     var bytesToEndRequest: Int {
-        flags.isDisjoint(with: .refusing) ? parser.missingBytes(after: carry.count) + 256 : .max
+        flags.isDisjoint(with: .refusing) ? parser.missingBytes(after: queryBuffer.count) + 256 : .max
     }
 
     /// Its next request can run as soon as the rest of a large argument has come.
     var awaitsLargeArgument: Bool {
-        parser.awaitedLength >= BulkInput.bytesMin && !carry.isEmpty
+        parser.awaitedLength >= BulkInput.bytesMin && !queryBuffer.isEmpty
             && flags.isDisjoint(with: [.refusing, .executing, .peerClosed, .tls])
     }
 

@@ -85,14 +85,14 @@ package struct CoreTuning: Sendable {
     static let unauthenticatedQueryBufferLimit = 1 << 20
     /// So many bytes of replies wait for those of other cores behind them: beyond that a send of their own is worth it.
     static let heldBackMax = 16 << 10
-    /// A carry that begins with so much is lent a buffer of the pool.
-    static let carryWorthPooling = 4 << 10
+    /// A query buffer that begins with so much is lent a buffer of the pool.
+    static let inputWorthPooling = 4 << 10
     /// A connection that has to wait stops receiving above this; its peer's window fills. What waits counts toward `maxmemory`: it
     /// must not take the place of the data.
-    var blockedCarryLimit: Int {
-        maxMemory > 0 ? min(max(maxMemory >> 10, 64 << 10), Self.blockedCarryMax) : Self.blockedCarryMax
+    var blockedInputLimit: Int {
+        maxMemory > 0 ? min(max(maxMemory >> 10, 64 << 10), Self.blockedInputMax) : Self.blockedInputMax
     }
-    private static let blockedCarryMax = 1 << 20
+    private static let blockedInputMax = 1 << 20
     /// Bytes of buffers that a core keeps for reuse: they count toward `maxmemory`.
     var pooledBytesMax: Int { maxMemory > 0 ? min(BufferPool.bytesMax, maxMemory >> 6) : BufferPool.bytesMax }
 }

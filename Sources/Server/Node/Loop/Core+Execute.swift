@@ -38,8 +38,8 @@ extension Core where Ring: ~Copyable {
         let requests = Int(source.firstRequest)..<Int(source.requestsEnd)
         let bytes = ring.bytes(of: source.buffer, count: Int(source.count))
         if state.clients.connections[index].flags.contains(anyOf: .waiting) {
-            // Blocked by an earlier buffer of this batch, which has begun the carry.
-            state.clients.carry(bytes.extracting(Int(source.parsedStart)..<Int(source.parsedEnd)), for: index)
+            // Blocked by an earlier buffer of this batch, which has begun the query buffer.
+            state.clients.bufferInput(bytes.extracting(Int(source.parsedStart)..<Int(source.parsedEnd)), for: index)
             return
         }
         guard !requests.isEmpty else { return }
@@ -58,8 +58,8 @@ extension Core where Ring: ~Copyable {
             ? Int(batch.requests[stopped].base) : batch.endOfRequests(of: source)
         // What was parsed ahead of the stop, the incomplete tail included, is parsed again later.
         state.clients.connections[index].parser = RequestParser()
-        state.clients.connections[index].carry.removeAll()
-        state.clients.carry(bytes.extracting(base..<Int(source.parsedEnd)), for: index)
+        state.clients.connections[index].queryBuffer.removeAll()
+        state.clients.bufferInput(bytes.extracting(base..<Int(source.parsedEnd)), for: index)
     }
 
     /// Executes requests of one connection. Returns the first that must not be executed now, because the

@@ -51,18 +51,18 @@ extension Core where Ring: ~Copyable {
         if state.sampler.receivesLeft == 0 || !state.sampler.samples.isEmpty { sample(event) }
         if state.clients.connections[index].flags.contains(.memcached) {
             return receiveMemcached(event)
-        } else if state.clients.connections[index].mustCarry {
-            carry(event)
+        } else if state.clients.connections[index].mustBuffer {
+            bufferInput(event)
         } else {
             parse(event, from: 0)
         }
-        if !state.clients.connections[index].carry.isEmpty { receiveLargeArguments(event.socket) }
+        if !state.clients.connections[index].queryBuffer.isEmpty { receiveLargeArguments(event.socket) }
     }
 
     @inline(never)
     private mutating func sample(_ event: Event) {
         let index = event.socket.index
-        if !state.clients.connections[index].carry.isEmpty {
+        if !state.clients.connections[index].queryBuffer.isEmpty {
             state.sampler.noteLater(byteCount: Int(event.count), of: event.socket)
         }
         guard state.sampler.receivesLeft == 0 else { return }
@@ -89,35 +89,35 @@ extension Core where Ring: ~Copyable {
             // These bytes may have been sent after the turn began, by a client that knows of mail which has come since.
             state.drainOlderMail()
             guard state.clients.isCurrent(socket) else { return }
-            executeCarried(index)
+            executeBuffered(index)
             if count < wanted || state.base.slice.isOver { return }
             total += count
         }
     }
 
-    /// Bytes for a connection that is in the middle of a request, or has to wait: they join what it carries.
-    private mutating func carry(_ event: Event) {
+    /// Bytes for a connection that is in the middle of a request, or has to wait: they join what it has buffered.
+    private mutating func bufferInput(_ event: Event) {
         let index = event.socket.index
         // What it asked before, in this turn, comes first; that may also block it or send it away. Blocked, it
-        // begins its carry anew with what was not executed: only then may these bytes follow.
+        // begins its query buffer anew with what was not executed: only then may these bytes follow.
         executeBatch()
         let (count, head) = (Int(event.count), state.clients.connections[index].bytesToEndRequest)
         var taken = 0
-        if head < count - CoreTuning.carryWorthPooling {
+        if head < count - CoreTuning.inputWorthPooling {
             // Only the end of the request is copied. What follows is parsed in place, unless the connection has to wait.
-            state.clients.carry(ring.bytes(of: event.buffer, count: head), for: index)
-            executeCarried(index)
-            if let unparsed = state.clients.dropCarry(ifEndOf: ring.bytes(of: event.buffer, count: head), for: index, state.base)
+            state.clients.bufferInput(ring.bytes(of: event.buffer, count: head), for: index)
+            executeBuffered(index)
+            if let unparsed = state.clients.dropQueryBuffer(ifEndOf: ring.bytes(of: event.buffer, count: head), for: index, state.base)
             {
                 return parse(event, from: head - unparsed)
             }
             taken = head
         }
         if !state.clients.connections[index].isLeaving {
-            state.clients.carry(ring.bytes(of: event.buffer, count: count).from(taken), for: index)
+            state.clients.bufferInput(ring.bytes(of: event.buffer, count: count).from(taken), for: index)
         }
         ring.recycle(event.buffer)
-        executeCarried(index)
+        executeBuffered(index)
     }
 
     /// Parses a receive buffer in place. When the batch is full in the middle of it, the batch is executed and
@@ -136,19 +136,19 @@ extension Core where Ring: ~Copyable {
                 executeBatch(parsedTo: base)
             case .inlineRequest(let length):
                 executeBatch(parsedTo: base)
-                if !state.clients.connections[index].mustCarry, executeInline(index) {
+                if !state.clients.connections[index].mustBuffer, executeInline(index) {
                     base += length
                     // Where it blocks the connection and nothing follows, the source must not hold it any more.
                     batch.sources[batch.sources.count - 1].parsedStart = Int32(base)
                 }
             case .incomplete:
-                state.clients.carry(ring.bytes(of: buffer, count: count).from(base), for: index)
+                state.clients.bufferInput(ring.bytes(of: buffer, count: count).from(base), for: index)
                 base = count
             case .failure(let error):
                 executeBatch(parsedTo: base)
-                if !state.clients.connections[index].mustCarry { state.refuse(index, error) }
+                if !state.clients.connections[index].mustBuffer { state.refuse(index, error) }
             }
-            if base < count, state.clients.connections[index].mustCarry {
+            if base < count, state.clients.connections[index].mustBuffer {
                 leaveUnparsed(index, buffer: buffer, from: base, count: count)
                 base = count
             }
@@ -162,47 +162,47 @@ extension Core where Ring: ~Copyable {
     ) {
         batch.leaveSource()
         guard !state.clients.connections[index].isLeaving else { return }
-        state.clients.carry(ring.bytes(of: buffer, count: count).from(base), for: index)
+        state.clients.bufferInput(ring.bytes(of: buffer, count: count).from(base), for: index)
     }
 
-    /// Executes what a connection carries, as far as it is complete and the connection is not blocked.
-    /// The batch must be empty: carried bytes have a batch of their own.
-    mutating func executeCarried(_ index: ConnectionIndex) {
-        precondition(batch.requests.isEmpty, "carried requests would overtake parsed ones")
+    /// Executes what a connection has buffered, as far as it is complete and the connection is not blocked.
+    /// The batch must be empty: buffered bytes have a batch of their own.
+    mutating func executeBuffered(_ index: ConnectionIndex) {
+        precondition(batch.requests.isEmpty, "buffered requests would overtake parsed ones")
         guard state.clients.connections[index].flags.isDisjoint(with: .waiting) else {
-            return state.limitCarry(index)
+            return state.limitQueryBuffer(index)
         }
         // Taken out of the connection while its requests are executed, which may change the connection.
-        var carried = ByteBuffer()
-        var base = state.clients.connections[index].carry.moveOut(to: &carried)
+        var buffered = ByteBuffer()
+        var base = state.clients.connections[index].queryBuffer.moveOut(to: &buffered)
         var isComplete = true
-        while isComplete, base < carried.count {
-            let outcome = state.parseOne(index, carried.bytes.from(base), at: base, into: &batch)
+        while isComplete, base < buffered.count {
+            let outcome = state.parseOne(index, buffered.bytes.from(base), at: base, into: &batch)
             switch outcome {
             case .request(let length):
                 base += length
-                let isLarge = length >= max(HopBatch.adoptedBytesMin, carried.count - base)
+                let isLarge = length >= max(HopBatch.adoptedBytesMin, buffered.count - base)
                 guard batch.isFull || isLarge || state.clients.mustParseSingly(index) else { continue }
                 let request = base - length..<base
-                if isLarge, carried.capacity <= min(4 * length, HopBatch.bytesMax) {
-                    state.base.outbox.offered = BytesIdentity(carried.bytes.extracting(request))
+                if isLarge, buffered.capacity <= min(4 * length, HopBatch.bytesMax) {
+                    state.base.outbox.offered = BytesIdentity(buffered.bytes.extracting(request))
                 }
-                isComplete = executeCarriedBatch(index, carried, parsedTo: &base)
-                if state.base.outbox.endOffer(of: request, in: &carried) { base = 0 }
+                isComplete = executeBufferedBatch(index, buffered, parsedTo: &base)
+                if state.base.outbox.endOffer(of: request, in: &buffered) { base = 0 }
                 if isComplete, isLarge, length >= ByteBuffer.mappedMin {
                     // Before the next request, which may be the EXEC that makes another copy.
-                    carried.releasePrefix(base)
+                    buffered.releasePrefix(base)
                     base = 0
                     if state.base.tuning.maxMemory > 0 { state.countClientBytes() }
                 }
             case .inlineRequest(let length):
-                isComplete = executeCarriedBatch(index, carried, parsedTo: &base)
+                isComplete = executeBufferedBatch(index, buffered, parsedTo: &base)
                 guard isComplete else { continue }
                 if executeInline(index) { base += length }
                 isComplete = state.clients.connections[index].flags.isDisjoint(with: .refusing)
             case .incomplete: isComplete = false
             case .failure(let error):
-                if executeCarriedBatch(index, carried, parsedTo: &base),
+                if executeBufferedBatch(index, buffered, parsedTo: &base),
                     state.clients.connections[index].flags.isDisjoint(with: .refusing)
                 {
                     state.refuse(index, error)
@@ -211,19 +211,19 @@ extension Core where Ring: ~Copyable {
                 isComplete = false
             }
         }
-        _ = executeCarriedBatch(index, carried, parsedTo: &base)
-        keepCarried(index, carried, from: base)
+        _ = executeBufferedBatch(index, buffered, parsedTo: &base)
+        keepBuffered(index, buffered, from: base)
     }
 
-    /// Executes the requests parsed from carried bytes. Returns false, with `base` set back to the first request
+    /// Executes the requests parsed from buffered bytes. Returns false, with `base` set back to the first request
     /// that was not executed, if the connection was blocked or sent away.
-    private mutating func executeCarriedBatch(
-        _ index: ConnectionIndex, _ carried: borrowing ByteBuffer, parsedTo base: inout Int
+    private mutating func executeBufferedBatch(
+        _ index: ConnectionIndex, _ buffered: borrowing ByteBuffer, parsedTo base: inout Int
     ) -> Bool {
         defer { batch.removeAll() }
         state.beginPrefetch(of: batch)
         let all = 0..<batch.requests.count
-        let stop = Self.run(all, of: batch, in: carried.bytes, on: &state)
+        let stop = Self.run(all, of: batch, in: buffered.bytes, on: &state)
         guard let stopped = stop else {
             if !all.isEmpty { state.clients.connections[index].flags.remove(.stepping) }
             return true
@@ -234,15 +234,15 @@ extension Core where Ring: ~Copyable {
         return false
     }
 
-    /// Puts back what is left of the carried bytes.
-    private mutating func keepCarried(
-        _ index: ConnectionIndex, _ carried: consuming ByteBuffer, from base: Int
+    /// Puts back what is left of the buffered bytes.
+    private mutating func keepBuffered(
+        _ index: ConnectionIndex, _ buffered: consuming ByteBuffer, from base: Int
     ) {
-        if state.clients.connections[index].isLeaving || base == carried.count {
-            state.clients.recycle(carried: carried, state.base)
+        if state.clients.connections[index].isLeaving || base == buffered.count {
+            state.clients.recycle(buffered: buffered, state.base)
         } else {
-            state.clients.connections[index].carry = QueryBuffer(carried, from: base)
+            state.clients.connections[index].queryBuffer = QueryBuffer(buffered, from: base)
         }
-        state.limitCarry(index)
+        state.limitQueryBuffer(index)
     }
 }

@@ -2,13 +2,13 @@ import Hooks
 import Reactor
 
 extension CoreState {
-    /// Later requests of the connection wait in its carry buffer.
+    /// Later requests of the connection wait in its query buffer.
     /// A later call replaces the reason.
     package mutating func block(_ index: ConnectionIndex, for reason: WaitReason) {
         clients.connections[index].flags.formUnion([.blocked, .stepping])
         clients.connections[index].wait = reason
         guard reason.isOpenEnded else { return }
-        if clients.connections[index].flags.contains(.receivePaused) { limitCarry(index) }
+        if clients.connections[index].flags.contains(.receivePaused) { limitQueryBuffer(index) }
         if clients.connections[index].flags.contains(.peerClosed) { giveUp(index) }
     }
 
@@ -47,7 +47,7 @@ extension CoreState {
         // Others wait for its keys: it goes on, whether it reads or not.
         guard !clients.connections[index].flags.contains(.executing) else { return }
         clients.connections[index].flags.insert(.throttled)
-        limitCarry(index)
+        limitQueryBuffer(index)
     }
 
 
@@ -64,7 +64,7 @@ extension CoreState {
 }
 
 extension Core where Ring: ~Copyable {
-    /// Executes what connections carried while they were blocked. That may block them, or others, again.
+    /// Executes what connections have buffered while they were blocked. That may block them, or others, again.
     mutating func resume() {
         state.clients.unblockAnswered()
         guard !state.clients.resumeList.isEmpty else { return }
@@ -84,9 +84,9 @@ extension Core where Ring: ~Copyable {
                 if state.clients.connections[index].flags.contains(.executing) { _ = state.continueExecuting(index) }
                 state.clients.addToFlushList(index)
                 if state.clients.connections[index].flags.isDisjoint(with: .refusing),
-                    !state.clients.connections[index].carry.isEmpty
+                    !state.clients.connections[index].queryBuffer.isEmpty
                 {
-                    executeCarried(index)
+                    executeBuffered(index)
                 }
                 state.clients.noteResumed(index, state.base)
             }

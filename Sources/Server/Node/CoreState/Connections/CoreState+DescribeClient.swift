@@ -53,7 +53,7 @@ extension CoreState {
         info.lastCommand = flags.contains(.executing) ? "exec" : clients.connections[index].lastCommand.spec?.name
         (info.watchedKeys, info.followsRedirects) = (clients.watched(index).count, flags.contains(.followsRedirects))
         info.isSending = flags.contains(.sending)
-        info.queryBuffer = (clients.connections[index].carry.count, clients.connections[index].carry.capacity)
+        info.queryBuffer = (clients.connections[index].queryBuffer.count, clients.connections[index].queryBuffer.capacity)
         info.argumentBytes =
             clients.connections[index].order.requestBytes + (blocking.waiters[socket]?.request.bytes.count ?? 0)
         info.transactionBytes = clients.connections[index].transaction?.bytes ?? 0

@@ -19,14 +19,14 @@ extension CoreState {
         return true
     }
 
-    /// A connection that waits or trickles may carry so much and no more.
-    mutating func limitCarry(_ index: ConnectionIndex) {
+    /// A connection that waits or trickles may buffer so much and no more.
+    mutating func limitQueryBuffer(_ index: ConnectionIndex) {
         if clients.isPrimaryLink(index) { return }
         enforceLimits(index)
-        let count = clients.connections[index].carry.count
+        let count = clients.connections[index].queryBuffer.count
         let flags = clients.connections[index].flags
         if flags.contains(.throttled), !flags.contains(.shared),
-            count > max(base.tuning.blockedCarryLimit, clients.connections[index].outputBytes)
+            count > max(base.tuning.blockedInputLimit, clients.connections[index].outputBytes)
         {
             // What it asks takes more room by now than what it does not read: most replies are shorter than their requests.
             clients.connections[index].patience = UInt32(clamping: (clients.connections[index].outputBytes + count) >> 10)
@@ -48,7 +48,7 @@ extension CoreState {
             return requestClose(clients.connections[index].socket)
         }
         let isPaused = flags.contains(.receivePaused)
-        let most = isPaused ? base.tuning.blockedCarryLimit / 2 : base.tuning.blockedCarryLimit
+        let most = isPaused ? base.tuning.blockedInputLimit / 2 : base.tuning.blockedInputLimit
         if count == 0 { clients.connections[index].flags.remove(.receivesBulk) }
         let mustPause = mayPause && count > (flags.contains(.receivesBulk) ? BulkInput.bytesMin : most)
         guard mustPause != isPaused, !flags.contains(.peerClosed) else { return }

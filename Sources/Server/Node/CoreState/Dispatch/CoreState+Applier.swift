@@ -23,7 +23,7 @@ extension CoreState {
     /// Nil while the applier has commands left. Otherwise discards its replies.
     private mutating func takeOutcome(ofApplier index: ConnectionIndex) -> ApplyOutcome? {
         guard clients.connections[index].flags.isDisjoint(with: [.waiting, .executing]),
-            clients.connections[index].carry.isEmpty,
+            clients.connections[index].queryBuffer.isEmpty,
             clients.connections[index].order.isEmpty
         else { return nil }
         let error = ReplyScan.firstError(in: clients.connections[index].reply.buffer.bytes)
@@ -34,7 +34,7 @@ extension CoreState {
 
     /// Runs commands of a plain stream like a client's pipeline.
     package mutating func apply(_ commands: [Range<Int>], of input: borrowing ByteBuffer, _ index: ConnectionIndex) {
-        for range in commands { clients.carry(input.bytes.extracting(range), for: index) }
+        for range in commands { clients.bufferInput(input.bytes.extracting(range), for: index) }
         clients.goOn(index)
     }
 
@@ -140,19 +140,19 @@ extension CoreState {
         for place in joiner.remaining(of: [records.indices]).joined() {
             let record = part.frame.records[records[place]]
             let database = record.database ?? part.database
-            if database != selected { carrySelect(database, index) }
+            if database != selected { bufferSelect(database, index) }
             selected = database
-            clients.carry(bytes.extracting(record.bytes), for: index)
+            clients.bufferInput(bytes.extracting(record.bytes), for: index)
         }
         return selected
     }
 
-    private mutating func carrySelect(_ database: Int, _ index: ConnectionIndex) {
+    private mutating func bufferSelect(_ database: Int, _ index: ConnectionIndex) {
         var select = ReplyWriter(version: .v2)
         select.array(2)
         select.bulk("SELECT" as StaticString)
         select.bulk(integer: Int64(database))
-        clients.carry(select.buffer.bytes, for: index)
+        clients.bufferInput(select.buffer.bytes, for: index)
     }
 
     // MARK: Atomic phases

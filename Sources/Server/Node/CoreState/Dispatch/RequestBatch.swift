@@ -60,7 +60,7 @@ struct RequestBatch: ~Copyable {
         sources[index].isFinished = true
     }
 
-    /// The rest of the last source lies in its connection's carry.
+    /// The rest of the last source lies in its connection's query buffer.
     mutating func leaveSource() {
         let index = sources.count - 1
         sources[index].parsedStart = sources[index].count

@@ -46,7 +46,7 @@ extension CoreState {
     fileprivate mutating func destination(of index: ConnectionIndex) -> CoreID? {
         let flags = clients.connections[index].flags
         guard flags.isSubset(of: .portable), clients.connections[index].order.isEmpty,
-            clients.connections[index].carry.isEmpty,
+            clients.connections[index].queryBuffer.isEmpty,
             clients.connections[index].queuedBytes == 0, clients.connections[index].transaction == nil, base.conditions.isEmpty,
             !base.isStopping
         else { return nil }
@@ -72,7 +72,7 @@ extension Core where Ring: ~Copyable {
         }
         // The ring has no send in flight, so its event comes later in this batch.
         if state.clients.connections[index].flags.contains(.sending) { state.sent(event.socket) }
-        state.clients.carry(ring.bytes(of: event.buffer, count: Int(event.count)), for: index)
+        state.clients.bufferInput(ring.bytes(of: event.buffer, count: Int(event.count)), for: index)
         ring.recycle(event.buffer)
         var rest = Connection(socket: event.socket, id: 0, now: 0)
         swap(&rest.countedBytes, &state.clients.connections[index].countedBytes)

@@ -119,7 +119,7 @@ extension CoreState {
         let stopped = batch.timeOfHolders.map { base.clock.stop(at: $0) }
         deliverAll(batch.body)
         if let stopped { base.clock.resume(stopped) }
-        if batch.body.isAdopting { clients.recycle(carried: batch.body.requests.takeOutside(), base) }
+        if batch.body.isAdopting { clients.recycle(buffered: batch.body.requests.takeOutside(), base) }
         base.outbox.recycle(batch)
     }
 

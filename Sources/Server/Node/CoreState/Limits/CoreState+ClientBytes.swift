@@ -30,7 +30,7 @@ extension CoreState {
                 clients.connections[index].bufferBytes - clients.connections[index].order.largeRequestBytes
                 - clients.connections[index].pins.byteCount + stateBytes(of: index)
             arriving.add(
-                clients.connections[index].carry.residentBytes, awaiting: clients.connections[index].parser.awaitedLength)
+                clients.connections[index].queryBuffer.residentBytes, awaiting: clients.connections[index].parser.awaitedLength)
             if let request = clients.connections[index].memcached?.session.arrivingRequest {
                 arriving.add(request.bufferBytes, awaiting: request.length)
             }
@@ -59,7 +59,7 @@ extension CoreState {
 extension Connection {
     /// Bytes of buffers for what it asks.
     package var inputCapacity: Int {
-        carry.residentBytes + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0)
+        queryBuffer.residentBytes + (transaction?.bytes ?? 0) + (memcached?.session.capacity ?? 0)
     }
     /// Bytes of buffers for what it is answered. Pinned values count too.
     package var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity + pins.byteCount }
@@ -129,7 +129,7 @@ extension Connection {
             ? flags.contains(anyOf: .waiting)
             : flags.contains(anyOf: [.blocked, .resuming])
                 && !flags.contains(.throttled) && !waitsOpenEnded
-        return isHeldByNode ? carry.count : 0
+        return isHeldByNode ? queryBuffer.count : 0
     }
 
     /// The replies that a shared connection is busy reading.
@@ -140,7 +140,7 @@ extension Connection {
 
     /// Bytes in use, not capacities: a client is not to blame for the size of a buffer that the pool has lent it.
     fileprivate var usedBytes: Int {
-        MemoryLayout<Connection>.stride + carry.count + (transaction?.usedBytes ?? 0) + queuedBytes
+        MemoryLayout<Connection>.stride + queryBuffer.count + (transaction?.usedBytes ?? 0) + queuedBytes
             + sendingBytes + order.parkedBytes + pins.parkedBytes + (memcached?.session.pendingBytes ?? 0)
             + (waitsOpenEnded ? Int(order.awaitedBytes) : 0)
     }

@@ -26,10 +26,10 @@ extension Core where Ring: ~Copyable {
         executeBatch()
         state.queueMemcachedRequests(ring.bytes(of: event.buffer, count: Int(event.count)), index)
         ring.recycle(event.buffer)
-        if state.clients.connections[index].carry.isEmpty {
+        if state.clients.connections[index].queryBuffer.isEmpty {
             state.enforceLimits(index)
         } else {
-            executeCarried(index)
+            executeBuffered(index)
         }
     }
 }
@@ -68,10 +68,10 @@ extension CoreState {
         client.session.translateRequests(
             bytes, valueBytesMax: base.tuning.parserLimits.maxBulkLength, into: &commands)
         own.shard.itemCounts.tooLarge &+= client.session.takeTooLargeCount()
-        if clients.connections[index].carry.isEmpty, !commands.isEmpty {
-            clients.connections[index].carry = QueryBuffer(commands, from: 0)
+        if clients.connections[index].queryBuffer.isEmpty, !commands.isEmpty {
+            clients.connections[index].queryBuffer = QueryBuffer(commands, from: 0)
         } else {
-            if !commands.isEmpty { clients.carry(commands.bytes, for: index) }
+            if !commands.isEmpty { clients.bufferInput(commands.bytes, for: index) }
             clients.bufferPool.takeBack(commands, bytesMax: base.tuning.pooledBytesMax)
         }
         let isAuthenticated = clients.connections[index].flags.contains(.authenticated)

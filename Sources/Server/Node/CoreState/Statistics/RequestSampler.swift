@@ -172,8 +172,8 @@ struct RequestSampler {
         else { return nil }
         var stage = sample.stage
         if case .queued = stage {
-            let (carried, awaitsExec) = (connection.carry.count, connection.awaitsExec)
-            if flags.contains(anyOf: .waiting) && carried > sample.laterBytes || flags.contains(.executing)
+            let (buffered, awaitsExec) = (connection.queryBuffer.count, connection.awaitsExec)
+            if flags.contains(anyOf: .waiting) && buffered > sample.laterBytes || flags.contains(.executing)
                 || awaitsExec
             {
                 return .queued
