@@ -104,7 +104,8 @@ func tests(_ name: String, also: [Target.Dependency] = []) -> Target {
 let simulation: Target =
     Context.environment["CORONET_SIMULATOR"] == nil
     ? .testTarget(
-        name: "SimulationTests", dependencies: ["NodeControl"], exclude: ["Simulate.swift"], swiftSettings: house)
+        name: "SimulationTests", dependencies: ["NodeControl"], exclude: ["Simulate.swift"],
+        swiftSettings: house)
     : .executableTarget(
         name: "simulate", dependencies: belowFeatures + features + ["Buffers", "Node", "NodeControl"],
         path: "Tests/SimulationTests", exclude: ["SimulationTests.swift"], swiftSettings: house)
@@ -217,7 +218,8 @@ let package = Package(
         module("Server/Node", belowFeatures + features + ["Buffers"], for: .eventLoop),
         module("Server/NodeControl", belowFeatures + features + ["Buffers", "Node"], for: .eventLoop),
         module(
-            "Server/NodeProgram", belowFeatures + ["Admin", "Monitoring", "Node", "NodeControl", "Persistence"],
+            "Server/NodeProgram",
+            belowFeatures + ["Admin", "Monitoring", "Node", "NodeControl", "Persistence"],
             for: .nothing),
 
         module("Tools/Etcd", ["CCurl", "Wire"], for: .nothing),
@@ -299,7 +301,8 @@ let package = Package(
             exclude: ["README.md", "curve", "flood", "placement", "run"],
             swiftSettings: house),
         .executableTarget(
-            name: "many-cores", dependencies: ["Node", "NodeControl", "PerfSupport", "Reactor", "Service", "Wire"],
+            name: "many-cores",
+            dependencies: ["Node", "NodeControl", "PerfSupport", "Reactor", "Service", "Wire"],
             path: "perf/many-cores", exclude: ["README.md", "count"], swiftSettings: house),
 
         // Tests mirror Sources/ by name.
@@ -314,7 +317,8 @@ let package = Package(
         tests("Hooks"),
         tests("Journal"), tests("Keyspace"), tests("Links"), tests("Memcached"), tests("Memory"),
         tests("KeyGroups"), tests("MemoryBudget"),
-        tests("Migration"), tests("Monitoring"), tests("Node", also: ["NodeControl"]), tests("NodeProgram"), tests("Persistence"),
+        tests("Migration"), tests("Monitoring"), tests("Node", also: ["NodeControl"]), tests("NodeProgram"),
+        tests("Persistence"),
         tests("Placement"), tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"),
         tests("Replication"),
         tests("ReplicationProtocol"), tests("Scripting"), tests("Service"), tests("Wire"),

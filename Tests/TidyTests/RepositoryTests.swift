@@ -15,6 +15,7 @@ import Testing
 
     @Test func importsStayInBorders() { expectNone(Rules.importsStayInBorders(tree.sources)) }
     @Test func coordinationStaysApart() { expectNone(Rules.coordinationStaysApart(tree.sources)) }
+    @Test func partsOfACoreStayApart() { expectNone(Rules.partsOfACoreStayApart(tree.sources)) }
     @Test func unsafeStaysInItsRooms() { expectNone(Rules.unsafeStaysInItsRooms(tree.sources)) }
     @Test func unsafeListIsNeeded() { expectNone(Rules.unsafeListIsNeeded(tree.sources)) }
     @Test func bannedCallsAreNotMade() { expectNone(Rules.bannedCallsAreNotMade(tree.sources)) }

@@ -27,7 +27,8 @@ enum Rules {
         "Compression": belowFeatures.union(["CZstd"]),
         "Scripting": belowFeatures.union(["CLua"]),
         "Node": belowFeatures.union(features).union(["Buffers"]),
-        "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node", "Persistence"]),
+        "NodeControl": belowFeatures.union(features).union(["Buffers", "Node"]),
+        "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node", "NodeControl", "Persistence"]),
         "CacheTables": ["Glibc", "Synchronization", "Wire"],
         "Commands": ["CacheTables", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
         "Durability": ["CShims", "CacheTables", "Keyspace", "Wire"],
@@ -175,11 +176,11 @@ enum Rules {
         "Cluster/ClusterContext.swift": "open(2) of the lock file",
         "NodeProgram/ConfigCheck.swift": "access(2) takes a path",
         "NodeProgram/NodeListeners.swift": "unlink(2) of the Unix socket",
-        "Node/Core/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
+        "Node/Loop/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
         "Buffers/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",
         "Persistence/AOF/Writing/AOFState+Write.swift": "a batch is lent to the ring until it is written",
-        "Node/Core/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
-        "Node/Features/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
+        "Node/Loop/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
+        "Node/Loop/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",
         "Links/SocketAddress.swift": "the shim writes an address into a string",
         "Node/Coordination/Mail/Inbox.swift":
             "a lock-free stack of retained addresses, on a cache line of its own",
@@ -192,12 +193,13 @@ enum Rules {
         "Buffers/BytesIdentity.swift": "the address of a span, which is only compared",
         "Node/Coordination/Mail/Fence.swift": "read by other cores while it does not change",
         "Node/Coordination/Locks/MultiWrites.swift": "counters on cache lines of their own",
-        "Node/Features/CoreState+PlacementAdapter.swift": "handed from core to core, owned by one at a time",
+        "Node/CoreState/Features/CoreState+PlacementAdapter.swift":
+            "handed from core to core, owned by one at a time",
         "Node/Coordination/Hops/HopBatch.swift": "handed from core to core, owned by one at a time",
         "Node/Coordination/Steps/Part.swift": "handed from core to core, owned by one at a time",
         "Node/Coordination/Steps/Step.swift": "handed from core to core, owned by one at a time",
         "Node/Coordination/Transactions/Transaction.swift": "read by other cores while it does not change",
-        "Node/Hops/ControlCall.swift": "handed from core to core, owned by one at a time",
+        "Node/CoreState/Hops/ControlCall.swift": "handed from core to core, owned by one at a time",
         "Caching/Tracking/CoreCaching+TrackReads.swift": "handed from core to core, owned by one at a time",
         "ClusterAdmin/Nodes/NodeConnection.swift": "the resolver and socket calls take structs and buffers",
         "Import/Copiers/Spool.swift": "system calls that take a path and buffers",
@@ -316,12 +318,12 @@ enum Rules {
 
     /// What would take the request path beyond these is a feature, and belongs in a module of its own. Lower them after a deletion.
     static let requestPath: Set = ["Node", "Buffers"]
-    static let requestPathLimits = (coreFields: 68, coreExtensions: 80)
+    static let requestPathLimits = (coreFields: 33, coreExtensions: 70)
 
     static func requestPathStaysSmall(_ sources: [SourceFile]) -> [String] {
         let files = sources.filter { requestPath.contains($0.module) }
-        let fields = files.filter { $0.pathInModule == "Core/CoreState.swift" }.flatMap(\.code)
-            .count { $0.hasPrefix("    var ") || $0.hasPrefix("    let ") }
+        let fields = files.filter { $0.pathInModule == "CoreState/CoreState.swift" }.flatMap(\.code)
+            .count { $0.prefixMatch(of: /\s{4}(package )?(var|let)\s/) != nil }
         let extensions = files.count { $0.code.contains("extension CoreState {") }
         return [
             (fields, requestPathLimits.coreFields, "fields of CoreState"),
@@ -377,7 +379,7 @@ enum Rules {
     }
 
     /// The identifiers in a text. By hand: a regular expression takes seconds for a repository in a debug build.
-    private static func words(_ text: String) -> [String] {
+    static func words(_ text: String) -> [String] {
         var (text, words) = (text, [String]())
         // Safe: the indices stay below the count. Iterators and arrays are slow without optimisation.
         text.withUTF8 { bytes in

@@ -48,16 +48,29 @@ import Testing
     ])
     func coordinationKnowsTooMuch(line: String, complaints: Int) {
         let sources = [
-            file("Sources/Server/Node/Core/CoreState.swift", "struct CoreState {}"),
+            file("Sources/Server/Node/CoreState/CoreState.swift", "struct CoreState {}"),
             file("Sources/Server/Node/Coordination/Steps/Step.swift", "final class Step {}\n" + line),
         ]
         #expect(Rules.coordinationStaysApart(sources).count == complaints)
     }
 
+    @Test(arguments: [
+        ("Node/Clients", "func a(on shard: inout Shard)", 1),
+        ("Node/ShardOwner", "func a(_ index: ConnectionIndex)", 1),
+        ("Node/CoreBase", "func a(_ state: inout CoreState)", 1),
+        ("Node/Clients", "func a(_ base: inout CoreBase)", 0),
+        ("Node/CoreBase", "func a(_ body: @escaping CoreState.CoreTask<Void>)", 0),
+        ("Node/CoreState", "extension Clients {", 1), ("NodeControl/Clients", "extension Clients {", 1),
+    ])
+    func aPartOfACoreKnowsTooMuch(folder: String, line: String, complaints: Int) {
+        #expect(
+            Rules.partsOfACoreStayApart([file("Sources/Server/\(folder)/A.swift", line)]).count == complaints)
+    }
+
     @Test func aRequestPathThatHasGrown() {
         let limits = Rules.requestPathLimits
         let fields = file(
-            "Sources/Server/Node/Core/CoreState.swift",
+            "Sources/Server/Node/CoreState/CoreState.swift",
             String(repeating: "    var x = 1\n", count: limits.coreFields + 1))
         let extending = file("Sources/Server/Node/B.swift", "extension CoreState {\n}\n")
         for sources in [[fields], Array(repeating: extending, count: limits.coreExtensions + 1)] {

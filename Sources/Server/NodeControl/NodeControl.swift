@@ -11,25 +11,37 @@ import Reactor
 import Node
 
 package enum StandardControlPlane: ControlPlane {
-    package static func runCommand(_ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call, on state: inout CoreState) -> Progress { state.runCommand(index, command, call) }
+    package static func runCommand(
+        _ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call, on state: inout CoreState
+    ) -> Progress { state.runCommand(index, command, call) }
 
-    package static func runSubcommand(_ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call, on state: inout CoreState) -> Progress { state.runSubcommand(index, command, call) }
+    package static func runSubcommand(
+        _ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call, on state: inout CoreState
+    ) -> Progress { state.runSubcommand(index, command, call) }
 
-    package static func runFeature(_ feature: Feature, on state: inout CoreState) { state.runFeature(feature) }
+    package static func runFeature(_ feature: Feature, on state: inout CoreState) {
+        state.runFeature(feature)
+    }
 
-    package static func featureDeadline(_ feature: Feature, on state: inout CoreState) -> Instant? { state.featureDeadline(feature) }
+    package static func featureDeadline(_ feature: Feature, on state: inout CoreState) -> Instant? {
+        state.featureDeadline(feature)
+    }
 
     package static func answerOtherThreads(on state: inout CoreState) { state.answerOtherThreads() }
 
     package static func startDueJobs(on state: inout CoreState) { state.startDueJobs() }
 
-    package static func coreAnswer(needs: ReportNeeds, on state: inout CoreState) -> CoreAnswer { state.coreAnswer(needs: needs) }
+    package static func coreAnswer(needs: ReportNeeds, on state: inout CoreState) -> CoreAnswer {
+        state.coreAnswer(needs: needs)
+    }
 
     package static func performAOFActions(on state: inout CoreState) { state.performAOFActions() }
 
     package static func performSnapshotActions(on state: inout CoreState) { state.performSnapshotActions() }
 
-    package static func performReplicationActions(on state: inout CoreState) { state.performReplicationActions() }
+    package static func performReplicationActions(on state: inout CoreState) {
+        state.performReplicationActions()
+    }
 
     package static func performClusterActions(on state: inout CoreState) { state.performClusterActions() }
 }

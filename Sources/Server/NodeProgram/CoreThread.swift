@@ -45,7 +45,8 @@ struct CoreThread: Sendable {
             enableOptions(on: &ring)
             node.runCore(
                 id, ring: ring, shard: shard, settings: settings,
-                listeners: listeners.map { ($0.number, $0.descriptor) }, gate: gate, controlPlane: StandardControlPlane.self)
+                listeners: listeners.map { ($0.number, $0.descriptor) }, gate: gate,
+                controlPlane: StandardControlPlane.self)
         } catch {
             gate.report(id, .failed(error.description))
         }

@@ -66,7 +66,7 @@ import Testing
         #expect(peers.filter(\.isClosed).count == 5 && !peers[2].isClosed)
         let reply = harness.ask(peers[2], ["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "no"], ["PING"])
         #expect(reply == ":1\r\n" && peers[2].isClosed)
-        #expect(harness.sum { UInt64($0.connectionCount) } == 0)
+        #expect(harness.sum { UInt64($0.clients.connectionCount) } == 0)
     }
 
     @Test(arguments: [1, 2]) func aPauseHoldsWritesOfAllCores(cores: Int) throws {

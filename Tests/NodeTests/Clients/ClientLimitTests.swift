@@ -26,7 +26,7 @@ import Testing
         for _ in 0..<200 { slow.send(RequestText.bytes(["GET", "a"]) + RequestText.bytes(["GET", "b"])) }
         harness.settle()
         #expect(slow.isClosed)
-        #expect(harness.sum { $0.statistics.counters.outputLimitDisconnections } == 1)
+        #expect(harness.sum { $0.base.statistics.counters.outputLimitDisconnections } == 1)
         #expect(harness.ask(writer, ["PING"]) == "+PONG\r\n")
     }
 
@@ -86,7 +86,7 @@ import Testing
         peer.send("*2\r\n$4\r\nECHO\r\n$1000000\r\n" + String(repeating: "x", count: 60_000))
         harness.settle()
         #expect(peer.isClosed)
-        #expect(harness.sum { $0.statistics.counters.queryBufferLimitDisconnections } == 1)
+        #expect(harness.sum { $0.base.statistics.counters.queryBufferLimitDisconnections } == 1)
     }
 
     @Test func theIdleAreClosed() throws {

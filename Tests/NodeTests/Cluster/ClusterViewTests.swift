@@ -28,10 +28,10 @@ import Wire
             let owner = (0..<3).first { Slot.owned(by: $0, of: 3).contains(slot) } ?? 0
             #expect(harness.ask(peers[owner], ["SET", key, "v"], ["GET", key]) == "+OK\r\n$1\r\nv\r\n")
         }
-        #expect(harness.sum { $0.statistics.counters.hops } == 0)
+        #expect(harness.sum { $0.base.statistics.counters.hops } == 0)
         // And whoever goes to the wrong one is served all the same.
         for number in 0..<30 { #expect(harness.ask(peers[0], ["GET", "key\(number)"]) == "$1\r\nv\r\n") }
-        #expect(harness.sum { $0.statistics.counters.hops } > 0)
+        #expect(harness.sum { $0.base.statistics.counters.hops } > 0)
     }
 
     @Test func withoutCorePortsThereIsNoCluster() throws {

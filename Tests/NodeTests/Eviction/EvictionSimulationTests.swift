@@ -67,7 +67,7 @@ struct EvictionSimulationTests {
         let second = write(0..<60_000, tags[1], harness, peer)
         #expect(second.refused == 0 && second.most <= Self.limit + Self.limit / 64)
         #expect(used(harness)[1] > Self.limit / 2, "\(used(harness))")
-        #expect(harness.sum { $0.shard.evicted } > 10_000)
+        #expect(harness.sum { $0.own.shard.evicted } > 10_000)
         for index in 0..<2 { #expect(harness.cores[index].state.own.shard.checkInvariants() == []) }
         #expect(harness.leftOvers == [])
     }
@@ -156,6 +156,6 @@ struct EvictionSimulationTests {
         let harness = try harness(.noEviction, seed: 6)
         let (refused, most) = write(0..<60_000, tag(of: 0, harness), harness, harness.connect(core: 0))
         #expect(refused > 0 && most <= Self.limit + Self.limit / 20)
-        #expect(harness.sum { $0.shard.evicted } == 0)
+        #expect(harness.sum { $0.own.shard.evicted } == 0)
     }
 }

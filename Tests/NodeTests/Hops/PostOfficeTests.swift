@@ -16,7 +16,8 @@ import Testing
         func post(_ numbers: Int..., to core: Int) {
             var mail = MailQueue()
             for number in numbers {
-                let call = ControlCall(origin: CoreID(0), round: UInt64(number), core: CoreID(0)) { _ in true
+                let call = ControlCall(origin: CoreID(0), question: UInt64(number), core: CoreID(0)) { _ in
+                    true
                 }
                 mail.append(.control(call), &spare)
             }
@@ -36,7 +37,7 @@ import Testing
             guard office.takeInMail() else { return }
             office.orderMail()
             while case .control(let call as ControlCall)? = office.takeDue(&spare) {
-                received.append(Int(call.round))
+                received.append(Int(call.question))
             }
         }
 
@@ -47,7 +48,7 @@ import Testing
             for position in (0..<office.senderCount).reversed() {
                 let sender = office.sender(position)
                 while case .control(let call as ControlCall)? = office.take(from: sender, &spare) {
-                    received.append(Int(call.round))
+                    received.append(Int(call.question))
                 }
             }
             office.rotateSenders(by: office.senderCount)

@@ -7,6 +7,7 @@ import Wire
 
 @testable import Configuration
 @testable import Node
+@testable import NodeControl
 @testable import Persistence
 
 /// The AOF as the journal's consumer: one file for all cores.
@@ -114,8 +115,8 @@ import Wire
             state.own.shard.empty()
         }
         harness.wait(millis: 1500)
-        #expect(harness.sum { $0.aof.writer.isOn || $0.feedsAOF ? 1 : 0 } == 0)
-        harness.beginStep { $0.conditions.remove(.loading) }
+        #expect(harness.sum { $0.aof.writer.isOn || $0.own.feedsAOF ? 1 : 0 } == 0)
+        harness.beginStep { $0.base.conditions.remove(.loading) }
         harness.wait(millis: 200)
         #expect(harness.ask(peer, ["SET", "c", "1"]) == "+OK\r\n")
         var random = SimulatedRandom(seed: seed)

@@ -20,7 +20,7 @@ import Wire
         init(seed: UInt64 = 1, cores: Int = 2) throws {
             harness = try NodeHarness(seed: seed, cores: cores) { $0.allowsDebug = .yes }
             cursor = harness.node.journal.openCursor(for: .replicas).cursor
-            harness.beginStep { $0.setJournalsForReplicas(true) }
+            harness.beginStep { $0.own.setJournalsForReplicas(true, &$0.base) }
             harness.settle()
         }
 
@@ -96,7 +96,7 @@ import Wire
         let node = try Publisher(cores: 1)
         let peer = node.harness.connect(core: 0)
         peer.send(commands: "SET a 1, SET b 2 PX 10")
-        node.harness.beginStep { $0.shard.keepsExpired = true }
+        node.harness.beginStep { $0.own.shard.keepsExpired = true }
         node.harness.wait(millis: 300)
         _ = node.read()
         peer.send(commands: "RENAMENX a b")
@@ -116,7 +116,7 @@ import Wire
             try #require(node.harness.step())
             node.harness.world.advance(byMillis: 2)
         }
-        #expect(node.harness.sum { $0.shard.expired } == 2)
+        #expect(node.harness.sum { $0.own.shard.expired } == 2)
     }
 
     @Test(arguments: ["DEL a b", "SWAPDB 1 2"])

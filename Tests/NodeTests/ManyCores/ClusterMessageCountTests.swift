@@ -26,7 +26,7 @@ import Testing
         }
         func messages() -> Int {
             network.indices.reduce(0) {
-                $0 + Int(network[$1]?.sum { $0.statistics.counters.messagesSent } ?? 0)
+                $0 + Int(network[$1]?.sum { $0.base.statistics.counters.messagesSent } ?? 0)
             }
         }
         network.ask(0, "CLUSTER", "ADDSLOTSRANGE", "0", "16383")

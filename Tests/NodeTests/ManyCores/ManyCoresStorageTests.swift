@@ -9,7 +9,7 @@ import Testing
 
 /// Eviction, the AOF and snapshots on nodes of 2 to 128 cores.
 @Suite struct ManyCoresStorageTests {
-    private func used(_ harness: NodeHarness) -> Int { Int(harness.sum { UInt64($0.shard.usedBytes) }) }
+    private func used(_ harness: NodeHarness) -> Int { Int(harness.sum { UInt64($0.own.shard.usedBytes) }) }
 
     /// A node that has room for so many bytes of keys, and its limit.
     private func limited(_ cores: Int, _ seed: UInt64, _ policy: EvictionPolicy, room: Int) throws -> (

@@ -95,9 +95,9 @@ enum ManyCores {
         let harness = try NodeHarness(seed: 1, cores: 8)
         let peer = harness.connect(core: 3)
         #expect(harness.ask(peer, ["GET", harness.tag(of: 3)]) == "$-1\r\n")
-        #expect(harness.sum { $0.statistics.counters.messagesSent } == 0)
+        #expect(harness.sum { $0.base.statistics.counters.messagesSent } == 0)
         #expect(harness.ask(peer, ["GET", harness.tag(of: 5)]) == "$-1\r\n")
-        #expect(harness.sum { $0.statistics.counters.messagesSent } == 2)
+        #expect(harness.sum { $0.base.statistics.counters.messagesSent } == 2)
     }
 }
 

@@ -6,9 +6,9 @@ import Testing
 /// How many messages a command costs on nodes of 2 to 128 cores, and that the cheaper ways still keep their guarantees.
 @Suite struct MessageCountTests {
     private func messages(_ harness: NodeHarness, for body: () -> Void) -> Int {
-        let before = harness.sum { $0.statistics.counters.messagesSent }
+        let before = harness.sum { $0.base.statistics.counters.messagesSent }
         body()
-        return Int(harness.sum { $0.statistics.counters.messagesSent } - before)
+        return Int(harness.sum { $0.base.statistics.counters.messagesSent } - before)
     }
 
     private func node(_ cores: Int, seed: UInt64 = 1) throws -> NodeHarness {

@@ -11,7 +11,7 @@ import Testing
     }
 
     private func migrations(_ harness: NodeHarness) -> UInt64 {
-        harness.sum { $0.statistics.counters.connectionsMigrated }
+        harness.sum { $0.base.statistics.counters.connectionsMigrated }
     }
 
     /// The client migrates to that core with its next request.

@@ -20,9 +20,9 @@ import Testing
         let peer = harness.connect(core: 1)
         for _ in 0..<10 { peer.send(RequestText.bytes(["EVAL", Self.count, "0"] + keys)) }
         #expect(harness.ask(peer) == (1...10).map { ":\($0)\r\n" }.joined())
-        #expect(harness.sum { $0.statistics.counters.hops } == 0)
-        #expect(harness.sum { $0.statistics.counters.handOvers } == 1)
-        #expect(harness.sum { $0.statistics.counters.multiShardCalls } == 1)
+        #expect(harness.sum { $0.base.statistics.counters.hops } == 0)
+        #expect(harness.sum { $0.base.statistics.counters.handOvers } == 1)
+        #expect(harness.sum { $0.base.statistics.counters.multiShardCalls } == 1)
         #expect(harness.leftOvers == [])
     }
 
@@ -57,7 +57,7 @@ import Testing
             #expect(counts.count == cores && Set(counts).count == 1, "seed \(seed): \(counts)")
         }
         #expect(harness.ask(harness.connect(core: 0), ["GET", keys[1]]) == "$2\r\n80\r\n")
-        #expect(harness.sum { $0.statistics.counters.handOvers } > 0)
+        #expect(harness.sum { $0.base.statistics.counters.handOvers } > 0)
         #expect(harness.leftOvers == [], "seed \(seed)")
         #expect(harness.node.multiWrites.areDone)
     }
@@ -89,7 +89,7 @@ import Testing
             let lines: [String] = harness.ask(listener).split(separator: "\r\n").map(String.init)
             #expect(lines.filter { $0.hasSuffix("push") } == expected)
         }
-        #expect(harness.sum { $0.statistics.counters.handOvers } > 0)
+        #expect(harness.sum { $0.base.statistics.counters.handOvers } > 0)
     }
 
     @Test(arguments: [0, 1]) func aBlockedClientIsServedBetweenTwoScripts(owner: Int) throws {
@@ -139,7 +139,7 @@ import Testing
             peer.send(RequestText.bytes(["EVAL", Self.transfer, "2", keys[0], keys[1 + index % 3]]))
         }
         #expect(harness.ask(peer) == (0..<30).map { ":\(1 + $0 / 3)\r\n" }.joined())
-        #expect(harness.sum { $0.statistics.counters.multiShardCalls } == 3)
+        #expect(harness.sum { $0.base.statistics.counters.multiShardCalls } == 3)
         #expect(harness.leftOvers == [])
     }
 
@@ -152,8 +152,8 @@ import Testing
         for _ in 0..<10 { for request in requests { peer.send(RequestText.bytes(request)) } }
         let replies = (1...10).map { "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:\($0)\r\n:\($0)\r\n" }
         #expect(harness.ask(peer) == replies.joined())
-        #expect(harness.sum { $0.statistics.counters.hops } == 0)
-        #expect(harness.sum { $0.statistics.counters.multiShardCalls } <= 1)
+        #expect(harness.sum { $0.base.statistics.counters.hops } == 0)
+        #expect(harness.sum { $0.base.statistics.counters.multiShardCalls } <= 1)
         #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
     }
 
@@ -176,7 +176,7 @@ import Testing
         for _ in 0..<10 { peer.send(RequestText.bytes(["SORT", "list", "BY", "*", "GET", "*"])) }
         let sorted = "*\(cores)\r\n" + (1...cores).map { "$1\r\n\($0)\r\n" }.joined()
         #expect(harness.ask(peer) == String(repeating: sorted, count: 10))
-        #expect(harness.sum { $0.statistics.counters.handOvers } == 1)
+        #expect(harness.sum { $0.base.statistics.counters.handOvers } == 1)
         #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
     }
 
@@ -189,7 +189,7 @@ import Testing
         second.send(RequestText.bytes(["EVAL", "return redis.call('INCR', KEYS[1])", "1", keys[1]]))
         for _ in 0..<200 { harness.step(except: 1) }
         #expect(harness.ask(first) == ":1\r\n" && harness.ask(second) == ":2\r\n")
-        #expect(harness.sum { $0.statistics.counters.hops } == 0)
+        #expect(harness.sum { $0.base.statistics.counters.hops } == 0)
         #expect(harness.leftOvers == [])
     }
 
@@ -200,8 +200,8 @@ import Testing
             redis.call('MSET', ARGV[1], 1, ARGV[4], 2) return redis.call('DEL', unpack(ARGV))
             """
         #expect(harness.ask(harness.connect(core: 0), ["EVAL", script, "0"] + keys) == ":3\r\n")
-        #expect(harness.sum { $0.statistics.counters.hops } == 0)
-        #expect(harness.sum { $0.statistics.counters.multiShardCalls } == 1)
+        #expect(harness.sum { $0.base.statistics.counters.hops } == 0)
+        #expect(harness.sum { $0.base.statistics.counters.multiShardCalls } == 1)
         #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
     }
 }

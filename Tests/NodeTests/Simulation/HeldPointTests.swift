@@ -77,11 +77,11 @@ struct HeldPointTests {
         let primary = try #require(network[0])
         var turnsByMinute: [UInt64] = []
         for _ in 0..<minutes {
-            let before = primary.sum { $0.statistics.counters.turns }
+            let before = primary.sum { $0.base.statistics.counters.turns }
             writer.send(["INCR", "minutes"])
             network.run(millis: 59_000)
             #expect(network.ask(0, "GET", "before") == "$1\r\n1\r\n")
-            turnsByMinute.append(primary.sum { $0.statistics.counters.turns } - before)
+            turnsByMinute.append(primary.sum { $0.base.statistics.counters.turns } - before)
         }
         network.stepMillis = 5
         // A core that spins takes 500 turns in each step.

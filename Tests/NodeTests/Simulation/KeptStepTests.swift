@@ -21,7 +21,7 @@ import Testing
         for round in 1...20 {
             #expect(harness.ask(peer, ["EVAL", Self.count, "0"] + keys) == ":\(round)\r\n")
         }
-        #expect(harness.sum { $0.statistics.counters.handOvers } < 5)
+        #expect(harness.sum { $0.base.statistics.counters.handOvers } < 5)
         harness.wait(millis: 10)
         #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
     }

@@ -20,7 +20,7 @@ import Testing
         }
     }
 
-    private func turns(of node: NodeHarness) -> UInt64 { node.sum { $0.statistics.counters.turns } }
+    private func turns(of node: NodeHarness) -> UInt64 { node.sum { $0.base.statistics.counters.turns } }
 
     /// How many more turns the long pipeline takes, once the connection's window has opened.
     private func growth(

@@ -79,7 +79,8 @@ final class NodeHarness {
         memory.arenaBytes = arenaBytes
         memory.hugePages = false
         guard let shard = Shard(memory) else { throw NoShard() }
-        let state = CoreState(id: id, node: node, shard: shard, tuning: tuning, controlPlane: StandardControlPlane.self)
+        let state = CoreState(
+            id: id, node: node, shard: shard, tuning: tuning, controlPlane: StandardControlPlane.self)
         var core = Core(ring: SimulatedRing(world, core: id.index), state: state)
         core.state.peers = (0..<node.coreCount).map { WakeHandle(rawValue: Int32($0)) }
         for door in [ListenerIndex.main, .corePort, .bus] {
@@ -258,7 +259,9 @@ final class NodeHarness {
             if !cores[index].state.base.expiryPins.isEmpty {
                 sentences.append("core \(index) stops expiry")
             }
-            if cores[index].state.own.shard.pinnedBytes > 0 { sentences.append("core \(index) has pinned values") }
+            if cores[index].state.own.shard.pinnedBytes > 0 {
+                sentences.append("core \(index) has pinned values")
+            }
             if !cores[index].state.clients.dependencies.isEmpty {
                 sentences.append("core \(index) has dependencies")
             }

@@ -10,7 +10,7 @@ import Testing
         let (peer, key) = (harness.connect(core: 0), harness.tag(of: 1))
         let transaction = [["MULTI"], ["INCR", key], ["LPUSH", key, "x"], ["GET", key], ["EXEC"]]
         harness.settle()
-        let before = harness.sum { $0.statistics.counters.messagesSent }
+        let before = harness.sum { $0.base.statistics.counters.messagesSent }
         peer.send((0..<9).flatMap { _ in transaction.flatMap(RequestText.bytes) })
         let expected = (1...9).map {
             "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n:\($0)\r\n"
@@ -18,7 +18,7 @@ import Testing
         }
         #expect(harness.ask(peer) == expected.joined())
         // The connection's window of 16 replies lets three transactions out at first, and twice as many each time.
-        #expect(harness.sum { $0.statistics.counters.messagesSent } - before <= 6)
+        #expect(harness.sum { $0.base.statistics.counters.messagesSent } - before <= 6)
     }
 
     /// Two counters of one core are raised together, with and without WATCH, while other calls lock one of them.
@@ -49,7 +49,8 @@ import Testing
         let (done, aborted) = (lines.count { $0 == "*2" }, lines.count { $0 == "*-1" })
         #expect(done + aborted == 60 && aborted <= 20, "seed \(seed)")
         #expect(harness.ask(looker, ["GET", left]) == "$2\r\n\(done)\r\n")
-        #expect(harness.sum { $0.statistics.counters.requestsDelayedByCalls } > 0 && harness.leftOvers == [])
+        #expect(
+            harness.sum { $0.base.statistics.counters.requestsDelayedByCalls } > 0 && harness.leftOvers == [])
     }
 
     @Test func aBlockedClientIsServedAfterItsLastCommand() throws {

@@ -70,16 +70,17 @@ import Testing
             ((isBehind ? [["GET", harness.tag(of: 2)]] : []) + [read, ["PING"]]).flatMap(RequestText.bytes))
         for _ in 0..<20 { harness.step(except: 2) }
         harness.settle()
-        #expect(harness.sum { UInt64($0.shard.pinnedBytes) } >= UInt64(keys.count * Self.old.count))
-        #expect(harness.sum { UInt64($0.shard.orphanedPinnedBytes) } == 0)
+        #expect(harness.sum { UInt64($0.own.shard.pinnedBytes) } >= UInt64(keys.count * Self.old.count))
+        #expect(harness.sum { UInt64($0.own.shard.orphanedPinnedBytes) } == 0)
         for key in keys { #expect(harness.ask(writer, ["SET", key, Self.new]) == "+OK\r\n") }
         #expect(
-            harness.sum { UInt64($0.shard.orphanedPinnedBytes) } == harness.sum { UInt64($0.shard.pinnedBytes) })
+            harness.sum { UInt64($0.own.shard.orphanedPinnedBytes) }
+                == harness.sum { UInt64($0.own.shard.pinnedBytes) })
         reader.window = .max
         harness.settle()
         let isWhole = reader.read() == Array((expected + "+PONG\r\n").utf8)
         #expect(isWhole && harness.leftOvers == [])
-        #expect(harness.sum { UInt64($0.shard.orphanedPinnedBytes) } == 0)
+        #expect(harness.sum { UInt64($0.own.shard.orphanedPinnedBytes) } == 0)
     }
 
     @Test(arguments: 1...UInt64(6)) func aClientThatLeavesEndsItsLoans(seed: UInt64) throws {

@@ -68,7 +68,7 @@ import Testing
         peer.send(requests.flatMap(RequestText.bytes))
         for _ in 0..<5 { harness.turn(core: 0) }
         #expect(harness.ask(peer).hasSuffix("*2\r\n:1\r\n:1\r\n"))
-        let messages = harness.sum { $0.statistics.counters.messagesSent }
+        let messages = harness.sum { $0.base.statistics.counters.messagesSent }
         #expect(messages == 2, "the share and its answers")
         #expect(harness.leftOvers == [])
     }

@@ -201,9 +201,9 @@ private struct Client {
         }
         #expect(node.copyReads - before == 1000 && node.copiesMade == 1)
         #expect([":0\r\n", ":1\r\n"].contains(harness.ask(reader, ["OBJECT", "IDLETIME", data])))
-        #expect(harness.sum { UInt64($0.caching.byteCount(with: $0.shard)) } > 0)
+        #expect(harness.sum { UInt64($0.caching.byteCount(with: $0.own.shard)) } > 0)
         harness.wait(millis: 6000)
-        #expect(harness.sum { UInt64($0.caching.byteCount(with: $0.shard)) } == 0)
+        #expect(harness.sum { UInt64($0.caching.byteCount(with: $0.own.shard)) } == 0)
     }
 
     @Test func aCopyEndsWithItsKeysTime() throws {

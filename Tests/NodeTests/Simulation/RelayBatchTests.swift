@@ -79,7 +79,7 @@ import Wire
         let cores = 2 + Int(seed % 2)
         let (node, follower) = (try Self.node(seed, cores: cores), try Self.node(seed, cores: 1))
         let cursor = node.node.journal.openCursor(for: .replicas).cursor
-        node.beginStep { $0.setJournalsForReplicas(true) }
+        node.beginStep { $0.own.setJournalsForReplicas(true, &$0.base) }
         node.settle()
         let (link, peers) = (follower.connect(core: 0), (0..<3).map { node.connect(core: $0 % cores) })
         for round in 0..<20 {

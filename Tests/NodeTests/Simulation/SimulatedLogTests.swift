@@ -289,7 +289,7 @@ import Testing
         #expect(harness.cores[0].state.aof.writer.isEnding && !harness.cores[1].state.aof.writer.isEnding)
         #expect(harness.ask(peer, ["SWAPDB", "1", "2"]) == "+OK\r\n")
         harness.wait(millis: 5000)
-        #expect(harness.sum { $0.aof.writer.isOn || $0.feedsAOF ? 1 : 0 } == 0)
+        #expect(harness.sum { $0.aof.writer.isOn || $0.own.feedsAOF ? 1 : 0 } == 0)
     }
 
     @Test func aFullDiskRefusesWritesUntilThereIsRoom() throws {

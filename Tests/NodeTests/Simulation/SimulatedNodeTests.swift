@@ -152,7 +152,7 @@ private struct ClientModel {
             if harness.world.random.once(in: 2) { peer.reset() } else { peer.finish() }
         }
         #expect(harness.settle())
-        #expect(harness.sum { UInt64($0.connectionCount) } == 0, "seed \(seed)")
+        #expect(harness.sum { UInt64($0.clients.connectionCount) } == 0, "seed \(seed)")
         #expect(harness.leftOvers == [], "seed \(seed)")
     }
 
@@ -178,13 +178,14 @@ private struct ClientModel {
         let keys = (0..<16).map { "key:\($0)" }
         for key in keys { #expect(harness.ask(peer, ["SET", key, value]) == "+OK\r\n") }
         let (hops, sent) = (
-            harness.sum { $0.statistics.counters.hops }, harness.sum { $0.statistics.counters.sends }
+            harness.sum { $0.base.statistics.counters.hops },
+            harness.sum { $0.base.statistics.counters.sends }
         )
         peer.send(keys.flatMap { RequestText.bytes(["GET", $0]) })
         #expect(harness.settle())
         #expect(peer.read().count == 16 * "$\(length)\r\n\(value)\r\n".utf8.count)
-        #expect(harness.sum { $0.statistics.counters.hops } > hops)
-        #expect(harness.sum { $0.statistics.counters.sends } - sent == UInt64(sends))
+        #expect(harness.sum { $0.base.statistics.counters.hops } > hops)
+        #expect(harness.sum { $0.base.statistics.counters.sends } - sent == UInt64(sends))
     }
 
     /// Each pipeline ends in another receive buffer than it begins in, in the middle of requests: what is put together there
@@ -198,6 +199,6 @@ private struct ClientModel {
             #expect(harness.settle())
             #expect(peer.read().count == 200 * "+OK\r\n".utf8.count)
         }
-        #expect(harness.sum { UInt64($0.bufferPool.count) } <= 3)
+        #expect(harness.sum { UInt64($0.clients.bufferPool.count) } <= 3)
     }
 }

@@ -4,6 +4,7 @@ import Reactor
 import Testing
 
 @testable import Node
+@testable import NodeControl
 @testable import Persistence
 
 /// Snapshots over the simulated disk, which may be as slow as a test wants.
@@ -117,7 +118,7 @@ import Testing
         var wereHeld = false
         for _ in 0..<200 {
             harness.step()
-            guard harness.sum({ $0.locks.isIdle ? 0 : 1 }) > 0 else { continue }
+            guard harness.sum({ $0.own.locks.isIdle ? 0 : 1 }) > 0 else { continue }
             wereHeld = true
             #expect(harness.node.persistence.keysDone.load(ordering: .relaxed) == 0)
         }

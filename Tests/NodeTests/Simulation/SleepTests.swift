@@ -9,36 +9,38 @@ extension CoreState {
     /// What a core that is about to sleep has left undone, in sentences. `NodeHarness` fails the test for any of it.
     var workLeftUndone: [String] {
         var sentences: [String] = []
-        if scripting.suspended != nil, connections[scriptClient].order.isEmpty, !lending.isAsking {
+        if scripting.suspended != nil, clients.connections[scriptClient].order.isEmpty, !lending.isAsking {
             sentences.append("a script can go on")
         }
         if exclusive.isLocked, !exclusive.isKept, !isStepInUse { sentences.append("all shards are locked") }
-        if lending.borrower == .holding, !exclusive.isKept || locks.hasWaitingAtGate {
+        if lending.borrower == .holding, !exclusive.isKept || own.locks.hasWaitingAtGate {
             sentences.append("it has the shards of others")
         }
-        if !outbox.isEmpty { sentences.append("mail is not posted") }
-        if effects.isOn, effects.count > 0 { sentences.append("writes are not in the journal") }
-        if !closeList.isEmpty || !links.queued.isEmpty { sentences.append("the ring has not been told") }
-        for socket in resumeWhenAnswered
-        where isCurrent(socket) && connections[socket.index].order.isEmpty {
+        if !base.outbox.isEmpty { sentences.append("mail is not posted") }
+        if own.effects.isOn, own.effects.count > 0 { sentences.append("writes are not in the journal") }
+        if !clients.closeList.isEmpty || !links.queued.isEmpty {
+            sentences.append("the ring has not been told")
+        }
+        for socket in clients.resumeWhenAnswered
+        where clients.isCurrent(socket) && clients.connections[socket.index].order.isEmpty {
             sentences.append("connection \(socket.slot) has its answers")
         }
-        for index in connections.indices where connections[index].flags.contains(.open) {
-            let flags = connections[index].flags
-            if flags.contains(.resuming), !postponed.contains(connections[index].socket) {
+        for index in clients.connections.indices where clients.connections[index].flags.contains(.open) {
+            let flags = clients.connections[index].flags
+            if flags.contains(.resuming), !clients.postponed.contains(clients.connections[index].socket) {
                 sentences.append("connection \(index) can go on")
             }
-            if flags.contains(.blocked) != (connections[index].wait != nil) {
+            if flags.contains(.blocked) != (clients.connections[index].wait != nil) {
                 sentences.append("connection \(index) is blocked without a reason, or has one and is not")
             }
             let waits: Connection.Flags = [
                 .sending, .closing, .held, .replicationLink, .awaitsReplicas, .executing,
             ]
             // Its replies leave with that of an EXEC that waits for an exclusive step.
-            if connections[index].awaitsExec, exclusive.hasWaiting { continue }
-            if flags.isDisjoint(with: waits), connections[index].order.isEmpty,
-                !connections[index].reply.buffer.isEmpty,
-                heldReplies.health != .gaveUp
+            if clients.connections[index].awaitsExec, exclusive.hasWaiting { continue }
+            if flags.isDisjoint(with: waits), clients.connections[index].order.isEmpty,
+                !clients.connections[index].reply.buffer.isEmpty,
+                clients.heldReplies.health != .gaveUp
             {
                 sentences.append("connection \(index) has replies to send")
             }

@@ -113,7 +113,7 @@ import Testing
         let each = "+OK\r\n:1\r\n:1\r\n"
         let expected = String(repeating: each, count: 4) + "+OK\r\n*2\r\n$1\r\n1\r\n$1\r\n2\r\n"
         #expect(String(decoding: peer.read(), as: UTF8.self) == expected)
-        #expect(harness.sum { $0.statistics.counters.multiShardCalls } == 0)
+        #expect(harness.sum { $0.base.statistics.counters.multiShardCalls } == 0)
     }
 
     /// A request with several keys waits for a call that holds any of them.

@@ -18,10 +18,12 @@ import Testing
 
     /// Sends one request from each client before any core runs. Returns the replies, and the number of messages between cores.
     private func askAtOnce(_ request: (Int) -> [String]) -> (replies: [String], messages: UInt64) {
-        let before = harness.sum { $0.statistics.counters.messagesSent }
+        let before = harness.sum { $0.base.statistics.counters.messagesSent }
         for (number, client) in clients.enumerated() { client.send(RequestText.bytes(request(number))) }
         harness.wait(millis: 10)
-        return (clients.map { harness.ask($0) }, harness.sum { $0.statistics.counters.messagesSent } - before)
+        return (
+            clients.map { harness.ask($0) }, harness.sum { $0.base.statistics.counters.messagesSent } - before
+        )
     }
 
     @Test func theyCostTheMessagesOfOne() {
@@ -43,7 +45,7 @@ import Testing
     }
 
     @Test func transactionsShareAWaveWithCommands() {
-        let before = harness.sum { $0.statistics.counters.messagesSent }
+        let before = harness.sum { $0.base.statistics.counters.messagesSent }
         for (number, client) in clients.enumerated() {
             let (own, next) = (keys(number), keys(number + 4))
             let requests = [
@@ -57,7 +59,7 @@ import Testing
             "+OK", "+QUEUED", "+QUEUED", "+QUEUED", "*3", "+OK", ":3", "*2", "$1", "1", "$1", "3", ":1", "_",
         ]
         #expect(clients.allSatisfy { $0.lines == replies })
-        #expect(harness.sum { $0.statistics.counters.messagesSent } - before == 2)
+        #expect(harness.sum { $0.base.statistics.counters.messagesSent } - before == 2)
         #expect(harness.leftOvers == [] && harness.node.multiWrites.areDone)
     }
 

@@ -31,7 +31,8 @@ extension CoreState {
     var memorySummary: String {
         "core \(base.id.index) has \(own.shard.keyCount) keys, \(own.shard.evictableCount) of them evictable under \(base.tuning.eviction.policy), and counts "
             + "\(own.pressure(base).used) bytes under a limit of \(base.tuning.maxMemory)"
-            + (own.memory.groups.isInUse ? "; its part of the group is \(own.shard.footprint(ofGroup: 1))" : "")
+            + (own.memory.groups.isInUse
+                ? "; its part of the group is \(own.shard.footprint(ofGroup: 1))" : "")
     }
 }
 

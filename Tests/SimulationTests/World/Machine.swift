@@ -27,7 +27,9 @@ final class SimulatedCPU {
 
     init(_ id: CoreID, of node: NodeContext, in world: SimulatedWorld, tuning: CoreTuning) {
         (index, self.world) = (id.index, world)
-        let state = CoreState(id: id, node: node, shard: Machine.makeShard(), tuning: tuning, controlPlane: StandardControlPlane.self)
+        let state = CoreState(
+            id: id, node: node, shard: Machine.makeShard(), tuning: tuning,
+            controlPlane: StandardControlPlane.self)
         core = Core(ring: SimulatedRing(world, core: id.index), state: state)
         core.state.peers = (0..<node.coreCount).map { WakeHandle(rawValue: Int32($0)) }
         for listener in [ListenerIndex.main, .corePort, .bus] {

@@ -22,7 +22,7 @@ struct Records: ~Copyable {
 }
 
 extension EffectLog {
-    /// Pins out the buffer for a call's records; `endRecords` takes it back.
+    /// Lends out the buffer for a call's records; `endRecords` takes it back.
     mutating func beginRecords() -> Records {
         var records = Records()
         swap(&records, &spareRecords)

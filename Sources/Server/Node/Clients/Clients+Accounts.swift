@@ -1,3 +1,4 @@
+import Configuration
 import Buffers
 import Hooks
 import Synchronization
@@ -6,7 +7,8 @@ import Synchronization
 extension Clients {
     /// Shows `clientBudget` to the other cores.
     mutating func publishClientBytes(_ base: borrowing CoreBase) {
-        base.node.clientMemory.buffered.add(clientBudget.bytes - clientBudget.publishedBytes, ordering: .relaxed)
+        base.node.clientMemory.buffered.add(
+            clientBudget.bytes - clientBudget.publishedBytes, ordering: .relaxed)
         clientBudget.publishedBytes = clientBudget.bytes
         base.panel.largestClientBytes.store(clientBudget.largestBytes, ordering: .relaxed)
     }
@@ -39,19 +41,24 @@ extension Clients {
     }
 
     @inline(never)
-    private mutating func openAccount(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> OutputAccount? {
+    private mutating func openAccount(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> OutputAccount?
+    {
         let flags = connections[index].flags
         if flags.contains(.scriptClient) { return openScriptAccount(index, base) }
         guard flags.isDisjoint(with: .unlimited) else { return nil }
         let isSilenced = flags.contains(anyOf: flags.contains(.executing) ? .replyOff : .silenced)
         if isSilenced || connections[index].dropsOutput { return .discarding }
-        if connections[index].account == nil { connections[index].account = OutputAccount(base.node.clientMemory) }
+        if connections[index].account == nil {
+            connections[index].account = OutputAccount(base.node.clientMemory)
+        }
         updateAccount(index, base)
         return connections[index].account
     }
 
     /// A reply that another core builds for a script is limited by `lua-memory-limit`, like one of the script's own core.
-    private mutating func openScriptAccount(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> OutputAccount {
+    private mutating func openScriptAccount(_ index: ConnectionIndex, _ base: borrowing CoreBase)
+        -> OutputAccount
+    {
         let account = connections[index].account ?? OutputAccount(ClientMemory())
         account.update(queued: 0, outputMax: base.tuning.scripts.memoryLimit, memoryMax: 0)
         connections[index].account = account
@@ -76,5 +83,17 @@ extension Clients {
     func hasExceededAccount(_ client: ConnectionIndex) -> Bool {
         guard let account = connections[client].account else { return false }
         return account.exceededLimit != nil
+    }
+}
+
+extension CoreTuning {
+    /// The limit of a connection's class. Those who have not authenticated get next to nothing.
+    func outputLimit(of flags: Connection.Flags) -> BufferLimits.Limit {
+        if !flags.contains(.authenticated) {
+            return BufferLimits.Limit(
+                hardBytes: Self.unauthenticatedOutputLimit, softBytes: 0, softSeconds: 0)
+        }
+        if flags.contains(.subscribed) { return outputLimits.pubsub }
+        return flags.contains(.monitor) ? monitorLimit : outputLimits.normal
     }
 }

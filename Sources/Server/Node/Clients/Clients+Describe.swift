@@ -20,7 +20,8 @@ extension Clients {
             ? .master
             : flags.contains(.replicaLink) ? .replica : flags.contains(.subscribed) ? .pubsub : .normal
         return ClientTraits(
-            id: connections[index].id, kind: kind, userID: isPrimaryLink(index) ? nil : user(of: index, base).id,
+            id: connections[index].id, kind: kind,
+            userID: isPrimaryLink(index) ? nil : user(of: index, base).id,
             ageSeconds: connections[index].ageSeconds(at: base.now), socket: clientSocket(index))
     }
 
@@ -73,7 +74,9 @@ extension Clients {
 
     /// Whether a connection applies the primary's stream.
     @inline(__always)
-    package func isPrimaryLink(_ index: ConnectionIndex) -> Bool { connections[index].flags.contains(.primaryLink) }
+    package func isPrimaryLink(_ index: ConnectionIndex) -> Bool {
+        connections[index].flags.contains(.primaryLink)
+    }
 
     func sender(_ socket: SocketID?) -> (address: String, name: [UInt8]) {
         guard let socket, isCurrent(socket) else { return ("", []) }

@@ -8,7 +8,8 @@ extension Clients {
     /// grows into a buffer that has been large before; little goes where it takes little.
     mutating func bufferInput(_ bytes: RawSpan, for index: ConnectionIndex) {
         if bytes.byteCount >= CoreTuning.inputWorthPooling,
-            connections[index].queryBuffer.capacity < CoreTuning.inputWorthPooling, let buffer = bufferPool.lend()
+            connections[index].queryBuffer.capacity < CoreTuning.inputWorthPooling,
+            let buffer = bufferPool.lend()
         {
             connections[index].queryBuffer.move(into: buffer)
         }
@@ -23,8 +24,11 @@ extension Clients {
     }
 
     /// Gives up the beginning of a request if it still lies at the end of `bytes`, and may be parsed there. Returns its length.
-    mutating func dropQueryBuffer(ifEndOf bytes: RawSpan, for index: ConnectionIndex, _ base: borrowing CoreBase) -> Int? {
-        guard connections[index].flags.isDisjoint(with: .refusing), connections[index].queryBuffer.isEnd(of: bytes)
+    mutating func dropQueryBuffer(
+        ifEndOf bytes: RawSpan, for index: ConnectionIndex, _ base: borrowing CoreBase
+    ) -> Int? {
+        guard connections[index].flags.isDisjoint(with: .refusing),
+            connections[index].queryBuffer.isEnd(of: bytes)
         else { return nil }
         let count = connections[index].queryBuffer.count
         var buffer = ByteBuffer()

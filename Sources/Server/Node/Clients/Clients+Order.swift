@@ -8,7 +8,9 @@ import Wire
 extension Clients {
     /// Whether a request may be dispatched while earlier ones of its connection may still be running on other cores.
     @inline(__always)
-    mutating func keepsOrder(_ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments, _ base: inout CoreBase)
+    mutating func keepsOrder(
+        _ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments, _ base: inout CoreBase
+    )
         -> Bool
     {
         guard let command = request.command else { return true }
@@ -21,7 +23,8 @@ extension Clients {
     /// Only single-key commands for one and the same core may be outstanding together: that core keeps their order.
     @inline(never)
     private mutating func keepsStrictOrder(
-        _ index: ConnectionIndex, _ profile: CommandProfile, _ arguments: Arguments, _ base: borrowing CoreBase
+        _ index: ConnectionIndex, _ profile: CommandProfile, _ arguments: Arguments,
+        _ base: borrowing CoreBase
     )
         -> Bool
     {
@@ -40,7 +43,9 @@ extension Clients {
     }
 
     /// - Parameter keys: nil for all there are.
-    func verdict(on keys: [LockKey]?, of index: ConnectionIndex, _ base: borrowing CoreBase) -> Dependencies.Verdict {
+    func verdict(on keys: [LockKey]?, of index: ConnectionIndex, _ base: borrowing CoreBase)
+        -> Dependencies.Verdict
+    {
         guard connections[index].flags.contains(.hasDependencies), base.tuning.followsDependencies else {
             return .now
         }
@@ -65,7 +70,8 @@ extension Clients {
 
     package func mayReportInPipeline(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
         let flags = connections[index].flags
-        guard base.coreCount > 1, base.tuning.followsDependencies, flags.isDisjoint(with: [.executing, .primaryLink])
+        guard base.coreCount > 1, base.tuning.followsDependencies,
+            flags.isDisjoint(with: [.executing, .primaryLink])
         else { return false }
         return connections[index].order.isEmpty
             || flags.contains(.hasDependencies)
@@ -78,7 +84,9 @@ extension Clients {
     }
 
     /// Whether a refusal may not hold once the client's earlier requests have run: they may free memory, or be the script that keeps the node busy.
-    func dependsOnEarlierRequests(_ admission: Admission, of index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
+    func dependsOnEarlierRequests(
+        _ admission: Admission, of index: ConnectionIndex, _ base: borrowing CoreBase
+    ) -> Bool {
         guard !connections[index].order.isEmpty, !connections[index].flags.contains(.executing) else {
             return false
         }
@@ -96,7 +104,10 @@ extension Clients {
     }
 
     /// Whether a read goes to its owners in batches, so that they can enter its keys when they run it.
-    func travelsInWave(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ base: borrowing CoreBase)
+    func travelsInWave(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
+        _ base: borrowing CoreBase
+    )
         -> Bool
     {
         let isInWave = connections[index].flags.contains(.inWave)

@@ -22,14 +22,19 @@ extension Clients {
 
     /// Whether the connection's user may make a request. `refuseIfDenied` answers and logs one that it may not.
     @inline(never)
-    func isPermitted(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase) -> Bool {
+    func isPermitted(
+        _ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase
+    ) -> Bool {
         user(of: index, base).check(command, arguments, database: connections[index].database.number) == nil
     }
 
     /// Whether a queued command has been forbidden since, or may be by a SELECT. EXEC then takes the path that checks each command again.
-    func hasLostPermissions(_ index: ConnectionIndex, for transaction: Transaction, _ base: borrowing CoreBase) -> Bool {
+    func hasLostPermissions(
+        _ index: ConnectionIndex, for transaction: Transaction, _ base: borrowing CoreBase
+    ) -> Bool {
         connections[index].flags.contains(.restricted)
-            && (user(of: index, base).limitsDatabases || Self.denies(user(of: index, base), transaction.commands.body))
+            && (user(of: index, base).limitsDatabases
+                || Self.denies(user(of: index, base), transaction.commands.body))
     }
 
     private static func denies(_ user: User, _ queued: borrowing HopBatch.Body) -> Bool {
@@ -37,9 +42,12 @@ extension Clients {
     }
 
     /// Adds to the ACL log.
-    package func recordDenial(_ denial: Denial, user: String, context: AccessLog.Context, client: String, _ base: borrowing CoreBase) {
+    package func recordDenial(
+        _ denial: Denial, user: String, context: AccessLog.Context, client: String, _ base: borrowing CoreBase
+    ) {
         base.node.admin.record(
-            denial, user: user, context: context, client: client, entriesMax: base.tuning.access.logEntriesMax)
+            denial, user: user, context: context, client: client, entriesMax: base.tuning.access.logEntriesMax
+        )
     }
 
     /// Whether `enable-debug-command` or `enable-protected-configs` admits this client.
@@ -62,7 +70,8 @@ extension Clients {
         let index = waiter.socket.index
         guard connections[index].flags.contains(.restricted) else { return nil }
         let request = waiter.request
-        return user(of: index, base).check(waiter.command, request.arguments, database: waiter.database.number)?
+        return user(of: index, base).check(
+            waiter.command, request.arguments, database: waiter.database.number)?
             .error
     }
 
@@ -81,6 +90,7 @@ extension Clients {
     package func visibility(to client: ClientID, _ base: borrowing CoreBase) -> KeyVisibility {
         let index = client.index
         guard isCurrent(client), connections[index].flags.contains(.authenticated) else { return .noKeys }
-        return connections[index].flags.contains(.restricted) ? .readable(by: user(of: index, base)) : .allKeys
+        return connections[index].flags.contains(.restricted)
+            ? .readable(by: user(of: index, base)) : .allKeys
     }
 }

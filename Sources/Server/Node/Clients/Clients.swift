@@ -39,5 +39,5 @@ package struct Clients: ~Copyable {
     var pacing = TurnPacing()
     private let inPlace = InPlace()
 
-init() { flushList.reserveCapacity(1024) }
+    init() { flushList.reserveCapacity(1024) }
 }

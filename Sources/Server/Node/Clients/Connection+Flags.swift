@@ -16,7 +16,7 @@ extension Connection {
 
         package let rawValue: UInt64
 
-package init(rawValue: UInt64) { self.rawValue = rawValue }
+        package init(rawValue: UInt64) { self.rawValue = rawValue }
 
         /// This place of the table is in use.
         package static var open: Self { Self(.open) }

@@ -12,7 +12,7 @@ import Wire
 
 /// What a core remembers of one client. Lives on the core that accepted it, at its `ConnectionIndex`.
 ///
-/// An idle connection owns no buffers: the reply buffer is pinned from the core's pool while there is something to
+/// An idle connection owns no buffers: the reply buffer is lent from the core's pool while there is something to
 /// say, and the query buffer exists only while a request is incomplete or has to wait.
 package struct Connection: ~Copyable {
     package var socket: SocketID

@@ -3,7 +3,6 @@ extension Connection.Flags {
     static var tls: Self { Self(.tls) }
 }
 
-
 extension NodeContext {
     /// Reads the certificate files again.
     package func reloadCertificates() { configuration.withLock { tls.reload(from: $0, logger: logger) } }

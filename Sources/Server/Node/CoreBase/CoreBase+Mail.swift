@@ -3,7 +3,9 @@ import Hooks
 // Posting to other cores.
 extension CoreBase {
     /// Has another core, or this one a little later, do something. Nobody waits for it.
-    package mutating func tell(_ core: CoreID, isQuiet: Bool = false, _ body: @escaping CoreState.CoreTask<Void>) {
+    package mutating func tell(
+        _ core: CoreID, isQuiet: Bool = false, _ body: @escaping CoreState.CoreTask<Void>
+    ) {
         // Questions are counted from 1: question 0 is not answered.
         let message = Message.control(ControlCall(origin: id, question: 0, core: core, body: { body(&$0) }))
         if isQuiet { outbox.postQuietly(message, to: core) } else { outbox.post(message, to: core) }
@@ -23,6 +25,6 @@ extension CoreBase {
         for part in step.parts where !part.isLast { outbox.post(.step(message, step), to: part.core) }
     }
 
-/// Whether a message to a core is on its way, from this core or any other.
-package func hasMail(for core: CoreID) -> Bool { outbox.hasMail(for: core) || office.hasMail(for: core) }
+    /// Whether a message to a core is on its way, from this core or any other.
+    package func hasMail(for core: CoreID) -> Bool { outbox.hasMail(for: core) || office.hasMail(for: core) }
 }

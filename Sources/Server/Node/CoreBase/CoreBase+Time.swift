@@ -11,7 +11,9 @@ extension CoreBase {
     /// Takes a reading of the clocks.
     /// - Parameter look: reads the wall clock, and after it the monotonic clock.
     @inline(__always)
-    package mutating func readClock(at instant: Instant, cycles: UInt64, look: () -> (wall: Int64, after: Instant)) {
+    package mutating func readClock(
+        at instant: Instant, cycles: UInt64, look: () -> (wall: Int64, after: Instant)
+    ) {
         let setBack = node.wallClock.setBackMillis.load(ordering: .relaxed)
         let nanos =
             background.clock.mustLook(at: instant, setBackMillis: setBack)

@@ -39,7 +39,7 @@ package struct CoreBase: ~Copyable {
     package var isStopping = false
     private let inPlace = InPlace()
 
-init(id: CoreID, node: NodeContext, tuning: CoreTuning) {
+    init(id: CoreID, node: NodeContext, tuning: CoreTuning) {
         self.id = id
         self.node = node
         panel = node.panel(of: id)
@@ -52,7 +52,7 @@ init(id: CoreID, node: NodeContext, tuning: CoreTuning) {
         outbox = Outbox(id: id, coreCount: node.coreCount)
         office = PostOffice(id: id, grid: node.mail)
         expiryPins = ExpiryPins(inbox: node.mail.inboxes[id.index])
-}
+    }
 
     /// For lines that the operator reads.
     package var logger: Logger { node.sink.logger(core: id.index) }

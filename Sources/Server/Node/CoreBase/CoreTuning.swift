@@ -98,19 +98,9 @@ package struct CoreTuning: Sendable {
 }
 
 extension CoreTuning {
-    /// The limit of a connection's class. Those who have not authenticated get next to nothing.
-    func outputLimit(of flags: Connection.Flags) -> BufferLimits.Limit {
-        if !flags.contains(.authenticated) {
-            return BufferLimits.Limit(
-                hardBytes: Self.unauthenticatedOutputLimit, softBytes: 0, softSeconds: 0)
-        }
-        if flags.contains(.subscribed) { return outputLimits.pubsub }
-        return flags.contains(.monitor) ? monitorLimit : outputLimits.normal
-    }
-
     /// Monitors are ordinary clients whose output cannot be throttled: without a limit in the configuration they
     /// get one all the same.
-    private var monitorLimit: BufferLimits.Limit {
+    var monitorLimit: BufferLimits.Limit {
         var limit = outputLimits.normal
         if limit.hardBytes == 0 { limit.hardBytes = Self.monitorOutputLimit }
         return limit

@@ -6,8 +6,12 @@ import Reactor
 /// The only way from the request path up to NodeControl. A node gets the conforming type at its start.
 package protocol ControlPlane: SendableMetatype {
     /// A command of administration, on the core of its connection.
-    static func runCommand(_ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call, on state: inout CoreState) -> Progress
-    static func runSubcommand(_ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call, on state: inout CoreState) -> Progress
+    static func runCommand(
+        _ index: ConnectionIndex, _ command: CommandID, _ call: borrowing Call, on state: inout CoreState
+    ) -> Progress
+    static func runSubcommand(
+        _ index: ConnectionIndex, _ command: SubcommandID, _ call: borrowing Call, on state: inout CoreState
+    ) -> Progress
     /// A turn's background work of a feature that is in use.
     static func runFeature(_ feature: Feature, on state: inout CoreState)
     /// When a feature has work without any event.

@@ -7,7 +7,9 @@ extension CoreState {
         // First: it looks for silent clients, and whoever goes on below has not been heard again yet.
         if base.instant >= base.background.nextTick { runTick() }
         if base.now != base.background.lookedAround { lookAround() }
-        if base.now != base.background.looked || base.background.isBehind || own.shard.isDue(at: own.timeToExpire(base)) {
+        if base.now != base.background.looked || base.background.isBehind
+            || own.shard.isDue(at: own.timeToExpire(base))
+        {
             own.lookAfterShard(mode, &base)
         }
         if links.isResolving { links.finishLookups() }
@@ -21,13 +23,6 @@ extension CoreState {
         if base.id == .first { controlPlane.answerOtherThreads(on: &self) }
         followCongestion()
     }
-
-
-
-
-
-
-
 
     /// Once a second.
     @inline(never)
@@ -60,26 +55,29 @@ extension CoreState {
     private func reportUse() {
         guard base.panel.ticks.load(ordering: .relaxed) % 5 == 0 else { return }
         base.logger(at: .debug)?.debug(
-            "\(clients.connectionCount) clients, \(own.shard.keyCount) keys, \(own.shard.usedBytes) bytes in use")
+            "\(clients.connectionCount) clients, \(own.shard.keyCount) keys, \(own.shard.usedBytes) bytes in use"
+        )
     }
 
     /// Looks at each connection: idle for too long, or too much unread output.
     private mutating func visitConnections() {
         for index in clients.connections.indices where clients.connections[index].flags.contains(.open) {
             limitOutput(index)
-            if clients.connections[index].outputBytes < OutputSize.throttled { clients.connections[index].patience = 0 }
+            if clients.connections[index].outputBytes < OutputSize.throttled {
+                clients.connections[index].patience = 0
+            }
             if base.tuning.timeoutSeconds > 0, clients.isIdle(index, base) { closeForTimeout(index) }
         }
     }
-
-
 
     /// Whether the next turn has work without any new event. Read from the state itself wherever possible, so that no code has to
     /// remember to announce its work.
     private var hasWorkLeft: Bool {
         if base.background.isBehind || !base.outbox.isEmpty || base.slice.hasLeftWork { return true }
         if !clients.resumeList.isEmpty { return true }
-        if !clients.flushList.isEmpty || !clients.closeList.isEmpty || !clients.receiveList.isEmpty || !links.queued.isEmpty {
+        if !clients.flushList.isEmpty || !clients.closeList.isEmpty || !clients.receiveList.isEmpty
+            || !links.queued.isEmpty
+        {
             return true
         }
         if !lending.isHome || scripting.suspended != nil && mayContinueScript { return true }
@@ -98,7 +96,9 @@ extension CoreState {
         if base.coreCount > 1, !base.office.mayFallAsleep() { return .past }
         var deadline = featuresDeadline(before: base.background.nextTick)
         // Whoever holds keys here wakes this core when he lets them go.
-        if own.expiresActively(base), !own.isExpirySuspended, base.expiryPins.isEmpty, let due = own.shard.nextExpiryDue {
+        if own.expiresActively(base), !own.isExpirySuspended, base.expiryPins.isEmpty,
+            let due = own.shard.nextExpiryDue
+        {
             let millis = UInt64(max(0, due.rawValue - base.now.rawValue))
             deadline = min(deadline, base.instant.advanced(byMillis: millis))
         }

@@ -11,7 +11,9 @@ extension CoreState {
         // No key has to go for buffers that nobody needs.
         clients.bufferPool.limit(to: new.pooledBytesMax)
         countClientBytes()
-        for socket in blocking.waiters.keys where clients.isCurrent(socket) { clients.updateAccount(socket.index, base) }
+        for socket in blocking.waiters.keys where clients.isCurrent(socket) {
+            clients.updateAccount(socket.index, base)
+        }
         own.shard.setEvictionRules(new.eviction)
         own.shard.sharesNumbers = new.sharesNumbers
         own.shard.packingLimits = new.values.packing

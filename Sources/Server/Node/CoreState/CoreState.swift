@@ -39,8 +39,6 @@ package struct CoreState: ~Copyable {
     var placement: CorePlacement
     var arrival: MigratingConnection?
 
-
-
     var priority = PriorityPacing()
     /// Bytes of replies made for the core whose mail is being worked off.
     var servedBytes = 0
@@ -67,10 +65,13 @@ package struct CoreState: ~Copyable {
     var diskWaits = DiskWaits()
     package var admin: Administration
 
-    init(id: CoreID, node: NodeContext, shard: consuming Shard, tuning: CoreTuning, controlPlane: any ControlPlane.Type) {
-self.controlPlane = controlPlane
-base = CoreBase(id: id, node: node, tuning: tuning)
-own = ShardOwner(shard, base)
+    init(
+        id: CoreID, node: NodeContext, shard: consuming Shard, tuning: CoreTuning,
+        controlPlane: any ControlPlane.Type
+    ) {
+        self.controlPlane = controlPlane
+        base = CoreBase(id: id, node: node, tuning: tuning)
+        own = ShardOwner(shard, base)
         cluster = ClusterState(
             core: id, coreCount: node.coreCount, firstCorePort: node.corePorts.first ?? 0,
             context: node.cluster,
@@ -108,7 +109,6 @@ own = ShardOwner(shard, base)
         if let region = node.region { prepareRegion(region) }
         tuneCaching()
     }
-
 
     var mode: NodeMode {
         NodeMode(

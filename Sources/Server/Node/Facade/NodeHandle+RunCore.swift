@@ -15,7 +15,10 @@ extension NodeHandle {
     ) {
         context.memory.addStartupBytes(shard.usedBytes)
         var core = Core(
-            ring: ring, state: CoreState(id: id, node: context, shard: shard, tuning: CoreTuning(settings), controlPlane: controlPlane))
+            ring: ring,
+            state: CoreState(
+                id: id, node: context, shard: shard, tuning: CoreTuning(settings), controlPlane: controlPlane)
+        )
         if let buffers = core.ring.zeroCopy {
             core.state.clients.zeroCopy = ZeroCopyReplies(buffers)
             core.state.clients.zeroCopyBytesMin = max(settings.io.zeroCopyBytesMin, ByteBuffer.markableMin)

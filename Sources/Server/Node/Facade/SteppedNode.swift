@@ -19,7 +19,10 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
             _ id: CoreID, of node: NodeContext, ring: consuming Ring, shard: consuming Shard,
             tuning: CoreTuning, controlPlane: any ControlPlane.Type
         ) {
-            core = Core(ring: ring, state: CoreState(id: id, node: node, shard: shard, tuning: tuning, controlPlane: controlPlane))
+            core = Core(
+                ring: ring,
+                state: CoreState(id: id, node: node, shard: shard, tuning: tuning, controlPlane: controlPlane)
+            )
         }
 
         // Functions of their own: the compiler's ownership check takes long where a `Core` is used in a loop of a long function.
@@ -59,7 +62,9 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
         for index in 0..<count {
             guard let shard = Shard(memory) else { throw .noAddressSpace }
             members.append(
-                Member(CoreID(index), of: node, ring: makeRing(index), shard: shard, tuning: tuning, controlPlane: controlPlane))
+                Member(
+                    CoreID(index), of: node, ring: makeRing(index), shard: shard, tuning: tuning,
+                    controlPlane: controlPlane))
             members[index].connect(toPeers: count)
         }
         for member in members { member.start() }

@@ -17,7 +17,8 @@ extension Core where Ring: ~Copyable {
         }
         let end = state.base.node.journal.endForAOF
         state.readJournalForAOF()
-        let hasChanged = state.aof.write(to: &ring, at: &state.base.instant, isBesideSnapshot: isBesideSnapshot)
+        let hasChanged = state.aof.write(
+            to: &ring, at: &state.base.instant, isBesideSnapshot: isBesideSnapshot)
         didWriteAOF(hasStatusChanged: hasChanged, upTo: end)
         guard state.aof.mayShareWriter, state.mayShareAOF else { return }
         state.aof.shareWriter(

@@ -39,7 +39,8 @@ extension Core where Ring: ~Copyable {
         let bytes = ring.bytes(of: source.buffer, count: Int(source.count))
         if state.clients.connections[index].flags.contains(anyOf: .waiting) {
             // Blocked by an earlier buffer of this batch, which has begun the query buffer.
-            state.clients.bufferInput(bytes.extracting(Int(source.parsedStart)..<Int(source.parsedEnd)), for: index)
+            state.clients.bufferInput(
+                bytes.extracting(Int(source.parsedStart)..<Int(source.parsedEnd)), for: index)
             return
         }
         guard !requests.isEmpty else { return }

@@ -24,7 +24,8 @@ extension Core where Ring: ~Copyable {
         if hasSamples { state.sampler.advance(state.clients.connections) }
         for index in state.clients.flushList.indices { flush(state.clients.flushList[index]) }
         if hasSamples {
-            state.sampler.finish(state.clients.connections, at: ring.now(), into: &state.base.statistics.requests)
+            state.sampler.finish(
+                state.clients.connections, at: ring.now(), into: &state.base.statistics.requests)
         }
         state.clients.flushList.removeAll(keepingCapacity: true)
         closeAsked()
@@ -65,7 +66,8 @@ extension Core where Ring: ~Copyable {
         }
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
         let isZeroCopy =
-            state.clients.connections[index].inFlight.count >= state.clients.zeroCopyBytesMin && state.clients.offerZeroCopy(index, state.base)
+            state.clients.connections[index].inFlight.count >= state.clients.zeroCopyBytesMin
+            && state.clients.offerZeroCopy(index, state.base)
         let isAwaited =
             isZeroCopy || copiesPins || state.base.isStopping || flags.contains(anyOf: .waitingForSend)
         unsafe ring.send(
@@ -105,7 +107,11 @@ extension Core where Ring: ~Copyable {
             state.base.statistics.counters.wakesSent += 1
             ring.wake(state.peers[core.index])
         }
-        if !state.base.outbox.isEmpty || state.base.office.needsFence { postMail() } else { state.own.noteGate(&state.base) }
+        if !state.base.outbox.isEmpty || state.base.office.needsFence {
+            postMail()
+        } else {
+            state.own.noteGate(&state.base)
+        }
     }
 
     mutating func postMail() {

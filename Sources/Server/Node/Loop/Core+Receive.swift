@@ -107,7 +107,8 @@ extension Core where Ring: ~Copyable {
             // Only the end of the request is copied. What follows is parsed in place, unless the connection has to wait.
             state.clients.bufferInput(ring.bytes(of: event.buffer, count: head), for: index)
             executeBuffered(index)
-            if let unparsed = state.clients.dropQueryBuffer(ifEndOf: ring.bytes(of: event.buffer, count: head), for: index, state.base)
+            if let unparsed = state.clients.dropQueryBuffer(
+                ifEndOf: ring.bytes(of: event.buffer, count: head), for: index, state.base)
             {
                 return parse(event, from: head - unparsed)
             }

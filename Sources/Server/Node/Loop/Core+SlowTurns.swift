@@ -25,7 +25,8 @@ extension Core where Ring: ~Copyable {
             - min(state.base.statistics.counters.evictionCycles, evictedBefore)
         state.base.slice.timer.moveToEviction(atLeast: UInt64(Cycles.micros(evicted) * 1000))
         let phase = state.base.slice.timer.longest
-        state.base.statistics.slowTurns.add(nanosByPhase: state.base.slice.timer.nanos, longest: phase.rawValue)
+        state.base.statistics.slowTurns.add(
+            nanosByPhase: state.base.slice.timer.nanos, longest: phase.rawValue)
         state.base.noteLatency(Cycles.ticks(micros: Int64(total / 1000)), of: .turn(phase))
     }
 }

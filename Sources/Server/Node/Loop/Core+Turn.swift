@@ -31,7 +31,9 @@ extension Core where Ring: ~Copyable {
         let cyclesAtBegin = Cycles.now()
         state.base.instant = ring.now()
         state.admin.ring = ring.counters
-        state.base.readClock(at: state.base.instant, cycles: cyclesAtBegin) { (ring.wallClockNanos(), ring.now()) }
+        state.base.readClock(at: state.base.instant, cycles: cyclesAtBegin) {
+            (ring.wallClockNanos(), ring.now())
+        }
         state.sampler.beginTurn(at: state.base.instant)
         if state.clients.pacing.isOver(at: state.base.instant) { pace() }
         if state.awaitsStart { state.beginStartIfPrepared() }
@@ -80,7 +82,8 @@ extension Core where Ring: ~Copyable {
     @inline(never)
     private mutating func paceAccepts() {
         let waiting = state.base.slice.hasLeftWork ? state.clients.postponed.count : 0
-        guard !state.base.isStopping, let action = acceptPacing.choose(at: state.base.instant, waiting: waiting)
+        guard !state.base.isStopping,
+            let action = acceptPacing.choose(at: state.base.instant, waiting: waiting)
         else { return }
         for index in state.listenerNumbers where ![.unix, .bus].contains(ListenerIndex(listener: index)) {
             ring.follow(action, onListener: index, backlog: state.admin.currentSettings().parsed.tcpBacklog)
@@ -94,7 +97,8 @@ extension Core where Ring: ~Copyable {
         let waitsForDisk = state.holdsReadsForAOF
         state.clients.pacing.choose(
             at: state.base.instant, usedNanos: usedNanos,
-            wakeUps: state.base.statistics.counters.wakeUps, commands: state.base.statistics.counters.commands,
+            wakeUps: state.base.statistics.counters.wakeUps,
+            commands: state.base.statistics.counters.commands,
             microsMax: waitsForDisk ? 0 : state.base.tuning.coalesceMicros)
         ring.coalescing = state.clients.pacing.chosen
         state.placement.noteLoad(usedNanos: usedNanos, at: state.base.instant)

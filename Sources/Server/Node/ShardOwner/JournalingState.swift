@@ -15,4 +15,3 @@ struct JournalingState: ~Copyable {
     /// This turn has made work for the AOF's writer, although the core may not feed the AOF.
     var mustWakeAOF = false
 }
-

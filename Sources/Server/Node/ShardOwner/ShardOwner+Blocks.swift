@@ -50,14 +50,17 @@ extension ShardOwner {
 
     /// Runs a command while effects are on.
     @inline(__always)
-    mutating func executeJournaled(_ call: borrowing Call, reply: inout ReplyWriter, _ base: borrowing CoreBase) {
+    mutating func executeJournaled(
+        _ call: borrowing Call, reply: inout ReplyWriter, _ base: borrowing CoreBase
+    ) {
         let holder = call.flags.contains(.holdsKeys) ? beginCollecting(forTransactionOf: call, base) : nil
         Executor.execute(call, on: &shard, reply: &reply, effects: &effects)
         if let holder { endCollecting(for: holder, base) }
     }
 
     /// For a command of a transaction that its connection executes: returns the step that holds the command's keys.
-    mutating func beginCollecting(forTransactionOf call: borrowing Call, _ base: borrowing CoreBase) -> Step? {
+    mutating func beginCollecting(forTransactionOf call: borrowing Call, _ base: borrowing CoreBase) -> Step?
+    {
         guard !journaling.isCollecting, !effects.isInTransaction else { return nil }
         var list = borrowKeys()
         defer { giveBack(&list) }
@@ -68,7 +71,8 @@ extension ShardOwner {
     }
 
     /// A slice of active expiry while steps hold keys. The DEL of a held key goes into its holder's block.
-    mutating func expireBesideLocks(at time: UnixMillis, atMost count: Int, _ base: borrowing CoreBase) -> Int {
+    mutating func expireBesideLocks(at time: UnixMillis, atMost count: Int, _ base: borrowing CoreBase) -> Int
+    {
         effects.noteRemovals(of: &shard, at: base.now)
         let reclaimed = shard.expire(at: time, atMost: count)
         var removals: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []

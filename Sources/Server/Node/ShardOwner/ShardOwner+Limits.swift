@@ -9,7 +9,8 @@ extension ShardOwner {
     /// look at the other cores again.
     @inline(__always)
     package func isOverMemory(_ base: borrowing CoreBase) -> Bool {
-        shard.isGroupStrained || base.tuning.maxMemory > 0 && (pressure(base).isOver || memory.hasGrown(shard))
+        shard.isGroupStrained
+            || base.tuning.maxMemory > 0 && (pressure(base).isOver || memory.hasGrown(shard))
     }
 
     /// A limit is passed, or would be with the value that a request brings.
@@ -42,7 +43,9 @@ extension ShardOwner {
         guard base.tuning.maxMemory > 0 else { return false }
         let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
         guard bytes > Self.largeBytes else { return false }
-        if base.tuning.eviction.policy == .noEviction { return pressure(base).used + bytes > base.tuning.maxMemory }
+        if base.tuning.eviction.policy == .noEviction {
+            return pressure(base).used + bytes > base.tuning.maxMemory
+        }
         let reserved = memory.groups.reservedBytes(besides: groupsWritten(by: command, arguments), on: shard)
         return bytes > Shard.valueBytesMax(under: max(1, base.tuning.maxMemory - reserved))
     }
@@ -94,7 +97,9 @@ extension ShardOwner {
         return false
     }
 
-    func groupsWritten(by requests: Range<Int>, in body: borrowing HopBatch.Body, _ base: borrowing CoreBase) -> [Int] {
+    func groupsWritten(by requests: Range<Int>, in body: borrowing HopBatch.Body, _ base: borrowing CoreBase)
+        -> [Int]
+    {
         var groups: [Int] = []
         for index in requests {
             let request = body.requests[index]

@@ -16,7 +16,9 @@ extension ShardOwner {
 
     /// Whether a request of a batch has to wait for a step that holds one of its keys; if so it is set aside.
     @inline(never)
-    mutating func waitsForLock(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, _ base: inout CoreBase) -> Bool {
+    mutating func waitsForLock(
+        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, _ base: inout CoreBase
+    ) -> Bool {
         let request = body.requests[index]
         // Scripts and WATCH join the lock queues by themselves.
         guard !request.flags.contains(.holdsKeys), request.attachment == nil || request.command == .exec
@@ -32,7 +34,8 @@ extension ShardOwner {
     }
 
     private mutating func setAside(
-        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, _ keys: [Locks.Key]?, _ base: inout CoreBase
+        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, _ keys: [Locks.Key]?,
+        _ base: inout CoreBase
     ) {
         let single = base.outbox.smallBatch(for: origin)
         if body.requests[index].asker.isShare {
@@ -53,7 +56,9 @@ extension ShardOwner {
             let request = body.requests[index]
             if case .exec(_, let watched) = body.attachment(of: request) {
                 listLockKeys(of: watched, to: &list, base)
-            } else if base.commands.profile(of: request.command).route == .firstKey || request.command == .memory {
+            } else if base.commands.profile(of: request.command).route == .firstKey
+                || request.command == .memory
+            {
                 list.append(.init(hash: request.hash.rawValue))
             } else if !listKeys(of: body.call(of: request, at: base.now, base.tuning), in: &list, base) {
                 return false
@@ -77,7 +82,8 @@ extension ShardOwner {
     }
 
     /// Appends the keys of a request that runs on this shard alone. Returns false if it needs every key.
-    func listLockKeys(of call: borrowing Call, to list: inout [Locks.Key], _ base: borrowing CoreBase) -> Bool {
+    func listLockKeys(of call: borrowing Call, to list: inout [Locks.Key], _ base: borrowing CoreBase) -> Bool
+    {
         let profile = base.commands.profile(of: call.command)
         if case .everyShard = profile.route { return false }
         if call.command.readsUndeclaredKeys(call.arguments) { return false }
@@ -98,7 +104,9 @@ extension ShardOwner {
         }
     }
 
-    private func listKeys(of queued: borrowing HopBatch.Body, in keys: inout [LockKey], _ base: borrowing CoreBase) {
+    private func listKeys(
+        of queued: borrowing HopBatch.Body, in keys: inout [LockKey], _ base: borrowing CoreBase
+    ) {
         for place in queued.requests.indices {
             let request = queued.requests[place]
             _ = listKeys(of: queued.call(of: request, at: base.now, base.tuning), in: &keys, base)
@@ -114,7 +122,10 @@ extension ShardOwner {
     }
 
     /// Appends the keys of a command. False if it uses others too, or has more.
-    func listKeys(of call: borrowing Call, atMost countMax: Int = .max, in keys: inout [LockKey], _ base: borrowing CoreBase) -> Bool {
+    func listKeys(
+        of call: borrowing Call, atMost countMax: Int = .max, in keys: inout [LockKey],
+        _ base: borrowing CoreBase
+    ) -> Bool {
         let profile = base.commands.profile(of: call.command)
         let indices = call.command.keyIndices(in: call.arguments, profile)
         if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
@@ -142,7 +153,9 @@ extension ShardOwner {
     }
 
     /// Lists the step's keys on this shard. Returns false when it takes the whole shard.
-    func listLockKeys(of part: Part, _ step: Step, in list: inout [Locks.Key], _ base: borrowing CoreBase) -> Bool {
+    func listLockKeys(of part: Part, _ step: Step, in list: inout [Locks.Key], _ base: borrowing CoreBase)
+        -> Bool
+    {
         if let batch = part.commands {
             let watched = step.work.transaction?.watched ?? WatchList()
             return listLockKeys(of: batch.body.requests.indices, in: batch.body, watched, to: &list, base)

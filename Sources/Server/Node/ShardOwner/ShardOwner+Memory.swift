@@ -10,7 +10,9 @@ extension ShardOwner {
 
     /// The first half of a turn's work for memory. Returns the pace at which keys go for `maxmemory`; nil if none does.
     mutating func evictFromGroups(_ mode: NodeMode, _ base: borrowing CoreBase) -> EvictionPace? {
-        assert(memory.settings == memorySettings(mode, base), "settings have changed without applyMemorySettings")
+        assert(
+            memory.settings == memorySettings(mode, base), "settings have changed without applyMemorySettings"
+        )
         guard base.tuning.maxMemory > 0 || memory.groups.isInUse else { return nil }
         memory.readTotals()
         let pace = evictionPace(mode, base)
@@ -36,7 +38,9 @@ extension ShardOwner {
 
     /// As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
     private func evictionPace(_ mode: NodeMode, _ base: borrowing CoreBase) -> EvictionPace? {
-        if base.conditions.contains(.loading) || compression.isFinishingLoad { memory.noteCopy(at: base.instant) }
+        if base.conditions.contains(.loading) || compression.isFinishingLoad {
+            memory.noteCopy(at: base.instant)
+        }
         guard !base.conditions.contains(.loading), !mode.keepsAllKeys else { return nil }
         guard memory.isCopying(at: base.instant) else { return .ahead }
         // No core can tell that compression is done: another may not have had its turn yet.
@@ -78,7 +82,8 @@ extension ShardOwner {
 
     /// What a write that is not dispatched yet gets from expiry and compression; nil if keys have to be evicted for it.
     mutating func roomWithoutEviction(
-        in scope: KeyScope, isCopy: Bool, bytesToFit: Int, hasMoreExpired: Bool, _ mode: NodeMode, _ base: inout CoreBase
+        in scope: KeyScope, isCopy: Bool, bytesToFit: Int, hasMoreExpired: Bool, _ mode: NodeMode,
+        _ base: inout CoreBase
     ) -> Room? {
         guard isOverLimit(of: scope, with: bytesToFit, base) else { return .made }
         if hasMoreExpired, isCopy || !memory.hasKeysToEvict(in: scope, with: shard) { return .later }
@@ -97,7 +102,8 @@ extension ShardOwner {
     }
 
     mutating func evictForWrite(
-        of bytes: Int, in scope: KeyScope, marks: inout WaitingWrites.Marks, hasMoreExpired: Bool, _ base: inout CoreBase
+        of bytes: Int, in scope: KeyScope, marks: inout WaitingWrites.Marks, hasMoreExpired: Bool,
+        _ base: inout CoreBase
     ) -> Room {
         // Reserves have to be known as they are now.
         if scope == .all, memory.groups.isInUse { memory.rotate(on: &shard, at: base.instant) }
@@ -111,8 +117,10 @@ extension ShardOwner {
     }
 
     /// Evicts what this core owes before a write runs. False if the write has to be refused.
-    mutating func keepLimit(for growth: WriteGrowth, in scope: KeyScope, hasMoreExpired: Bool, _ mode: NodeMode, _ base: borrowing CoreBase) -> Bool
-    {
+    mutating func keepLimit(
+        for growth: WriteGrowth, in scope: KeyScope, hasMoreExpired: Bool, _ mode: NodeMode,
+        _ base: borrowing CoreBase
+    ) -> Bool {
         guard isOverLimit(of: scope, with: 0, base) else { return true }
         // Reserves have to be known as they are now.
         if memory.groups.isInUse { memory.rotate(on: &shard, at: base.instant) }
@@ -131,9 +139,12 @@ extension ShardOwner {
     mutating func isOverLimit(of scope: KeyScope, with bytes: Int, _ base: borrowing CoreBase) -> Bool {
         memory.followGrowth(of: shard)
         // What other cores have freed within this turn decides over a refusal.
-        if scope == .all, base.coreCount > 1, base.tuning.eviction.policy == .noEviction { memory.readTotals() }
+        if scope == .all, base.coreCount > 1, base.tuning.eviction.policy == .noEviction {
+            memory.readTotals()
+        }
         guard case .group(let group) = scope else {
-            return base.tuning.maxMemory > 0 && (pressure(base).isOver || pressure(base).used + bytes > base.tuning.maxMemory)
+            return base.tuning.maxMemory > 0
+                && (pressure(base).isOver || pressure(base).used + bytes > base.tuning.maxMemory)
         }
         return memory.review(group, on: &shard)
     }
@@ -142,7 +153,8 @@ extension ShardOwner {
     mutating func noteMove(of bytes: Int) { if bytes > 0 { memory.beginMove(of: bytes) } }
 
     mutating func evictBetweenSteps(_ mode: NodeMode, _ base: inout CoreBase) {
-        guard base.tuning.maxMemory > 0 || memory.groups.areEnforced, base.tuning.eviction.policy != .noEviction,
+        guard base.tuning.maxMemory > 0 || memory.groups.areEnforced,
+            base.tuning.eviction.policy != .noEviction,
             !mode.keepsAllKeys, !base.conditions.contains(.loading)
         else { return }
         memory.evictBetweenSteps(on: &shard, at: base.now)
@@ -183,7 +195,8 @@ extension ShardOwner {
 
     mutating func runKeyGroupsFeature(_ base: borrowing CoreBase) {
         guard keyGroups.isInUse else { return }
-        let use = CoreKeyGroups.NodeUse(bytes: pressure(base).used, clientBytes: memory.clientBytes * base.coreCount)
+        let use = CoreKeyGroups.NodeUse(
+            bytes: pressure(base).used, clientBytes: memory.clientBytes * base.coreCount)
         keyGroups.run(on: &shard, use: use, at: base.moment)
     }
 

@@ -56,5 +56,7 @@ extension ShardOwner {
                 > Int64(base.tuning.log.backlogBytesMax)
     }
 
-package mutating func repeatFieldTTLs() { (effects.repeatsFieldTTLs, journaling.spare.repeatsFieldTTLs) = (true, true) }
+    package mutating func repeatFieldTTLs() {
+        (effects.repeatsFieldTTLs, journaling.spare.repeatsFieldTTLs) = (true, true)
+    }
 }

@@ -70,7 +70,8 @@ extension ShardOwner {
     /// - Parameter keyCount: the reply has an answer for each of so many keys.
     @inline(never)
     mutating func end(
-        _ charge: ReplyCharge, of replies: inout ReplyWriter, since start: Int, pinnedBytes: Int, keyCount: Int
+        _ charge: ReplyCharge, of replies: inout ReplyWriter, since start: Int, pinnedBytes: Int,
+        keyCount: Int
     ) {
         let isAbandoned = replies.isOverLimit
         charge.end(&replies, since: start, pinnedBytes: pinnedBytes)

@@ -26,7 +26,9 @@ extension ShardOwner {
     }
 
     /// Whether any database has a key of this name.
-    mutating func hasEntry(_ waiter: Waiter, _ keyIndex: Int, _ hash: KeyHash, _ base: borrowing CoreBase) -> Bool {
+    mutating func hasEntry(_ waiter: Waiter, _ keyIndex: Int, _ hash: KeyHash, _ base: borrowing CoreBase)
+        -> Bool
+    {
         let request = waiter.request
         for number in 0..<shard.databaseCount where shard.count(in: DatabaseIndex(number: number)) > 0 {
             let database = DatabaseIndex(number: number)
@@ -45,7 +47,9 @@ extension ShardOwner {
 
     /// Whether the reply may depend on another core's key. A transaction or script can fill several keys at one instant: a pop must then
     /// take the first of them, and a read of streams all.
-    func needsAllKeys(_ waiter: Waiter, wokenBy key: Int, after holder: Step?, _ base: borrowing CoreBase) -> Bool {
+    func needsAllKeys(_ waiter: Waiter, wokenBy key: Int, after holder: Step?, _ base: borrowing CoreBase)
+        -> Bool
+    {
         if waiter.wait.needsAllKeys { return true }
         let parts = holder?.work.relay == nil ? holder?.parts ?? [] : []
         guard waiterQueues.followsShare || !parts.isEmpty else { return false }

@@ -25,8 +25,8 @@ package struct ShardOwner: ~Copyable {
     var waiterQueues = WaiterQueues()
     private let inPlace = InPlace()
 
-init(_ shard: consuming Shard, _ base: borrowing CoreBase) {
-let (id, node, tuning) = (base.id, base.node, base.tuning)
+    init(_ shard: consuming Shard, _ base: borrowing CoreBase) {
+        let (id, node, tuning) = (base.id, base.node, base.tuning)
         self.shard = shard
         memory = CoreMemory(id: id, node: node.memory)
         compression = CoreCompression(
@@ -37,5 +37,5 @@ let (id, node, tuning) = (base.id, base.node, base.tuning)
         self.shard.packingLimits = tuning.values.packing
         self.shard.idempotenceLimits = tuning.values.idempotence
         self.shard.eventClasses = tuning.keyEvents
-}
+    }
 }

@@ -30,7 +30,9 @@ extension CoreState {
     mutating func beginFileCommand(_ index: ConnectionIndex, _ command: FileCommand) -> Progress {
         let (pending, logger) = (deferReply(index), base.logger)
         if isChangingNode(index), let executed = clients.connections[index].transaction?.executed {
-            control.change.fileWait = (executed + 1, base.instant.advanced(byMillis: NodeChange.fileWaitMillisMax))
+            control.change.fileWait = (
+                executed + 1, base.instant.advanced(byMillis: NodeChange.fileWaitMillisMax)
+            )
         }
         admin.begin(command, for: pending, logger: logger)
         performAdminActions()
@@ -44,7 +46,9 @@ extension CoreState {
             shared: base.node.admin, users: base.tuning.access.users, caller: clients.user(of: index, base),
             database: call.database.number, renames: base.node.renames,
             logger: base.logger)
-        switch command.perform(subcommand, call.arguments, at: base.now, reply: &clients.connections[index].reply) {
+        switch command.perform(
+            subcommand, call.arguments, at: base.now, reply: &clients.connections[index].reply)
+        {
         case .answered: return .goOn
         case .needsFile(let command): return beginFileCommand(index, command)
         case .changed(let confirmation):
@@ -80,7 +84,8 @@ extension CoreState {
             subcommand, call.arguments, settings: settings, reply: &clients.connections[index].reply)
         guard let (command, log) = parsed else { return .goOn }
         let (cores, question) = (
-            clients.endpoint(of: index, base).map { [$0] }, { $0.admin.answer(command, from: log) } as CoreTask
+            clients.endpoint(of: index, base).map { [$0] },
+            { $0.admin.answer(command, from: log) } as CoreTask
         )
         return isReport
             ? report(for: index, from: cores, question) { command.write($1, to: &$2) }
@@ -98,7 +103,9 @@ extension CoreState {
             reply: &clients.connections[index].reply)
         guard let command else { return .goOn }
         return askAllCores(for: index) { state -> KeyProfile? in
-            defer { state.base.tuning.noteworthyBytes = state.admin.noteworthyBytes(state.base.tuning.traffic) }
+            defer {
+                state.base.tuning.noteworthyBytes = state.admin.noteworthyBytes(state.base.tuning.traffic)
+            }
             return state.admin.followProfileSession(at: state.base.now)
         } finish: {
             command.write($1, for: user, at: $0.base.now, to: &$2)
@@ -127,13 +134,16 @@ extension CoreState {
             clients.connections[index].reply.ok()
             return .goOn
         case .point:
-            guard PointCommand.perform(call.arguments, on: base.node.holdPoints, reply: &clients.connections[index].reply)
+            guard
+                PointCommand.perform(
+                    call.arguments, on: base.node.holdPoints, reply: &clients.connections[index].reply)
             else { return .goOn }
             for thread in base.node.diskThreads { thread.resume() }
             return changeAllCores(index) { $0.base.slice.hasLeftWork = true }
         case .advanceClock(let millis):
             guard SystemClock.advanceWall(byMillis: millis) else {
-                clients.connections[index].reply.error("ERR the clock can be 100 years ahead at most" as StaticString)
+                clients.connections[index].reply.error(
+                    "ERR the clock can be 100 years ahead at most" as StaticString)
                 return .goOn
             }
             return changeAllCores(index) { state in
@@ -142,8 +152,10 @@ extension CoreState {
                     (SystemClock.wallNanos, SystemClock.monotonic)
                 }
             }
-        case .setActiveExpire(let isOn): return changeAllCores(index) { $0.base.tuning.expiresActively = isOn }
-        case .timeTurns(let isOn): return changeAllCores(index) { $0.base.statistics.turnTimes.set(isOn: isOn) }
+        case .setActiveExpire(let isOn):
+            return changeAllCores(index) { $0.base.tuning.expiresActively = isOn }
+        case .timeTurns(let isOn):
+            return changeAllCores(index) { $0.base.statistics.turnTimes.set(isOn: isOn) }
         case .sleep(let micros):
             let asker = base.id
             return changeAllCores(index) { state in
@@ -159,7 +171,8 @@ extension CoreState {
             return askAllCores(for: index) { [owners] state in
                 let owned = owners.indices.filter { owners[$0] == state.base.id }
                 return inspection.answer(
-                    from: &state.own.shard, owned: owned, in: database, databaseCount: state.base.tuning.databases,
+                    from: &state.own.shard, owned: owned, in: database,
+                    databaseCount: state.base.tuning.databases,
                     at: state.base.now)
             } finish: { _, answers, reply in
                 inspection.write(answers, to: &reply)
@@ -177,11 +190,14 @@ extension CoreState {
 
     /// MEMORY SAMPLE count [VALUES bytes]
     mutating func memorySample(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard let sample = KeySample(call.arguments, reply: &clients.connections[index].reply) else { return .goOn }
+        guard let sample = KeySample(call.arguments, reply: &clients.connections[index].reply) else {
+            return .goOn
+        }
         let visibility = clients.visibility(to: clients.connections[index].socket, base)
         return askAllCores(for: index) {
             sample.take(
-                from: $0.own.shard, amongCores: $0.base.coreCount, lengths: $0.base.tuning.values.compression.lengths,
+                from: $0.own.shard, amongCores: $0.base.coreCount,
+                lengths: $0.base.tuning.values.compression.lengths,
                 at: $0.base.now, revealing: { visibility.reveals($0, in: $1) },
                 revealingValue: { visibility.revealsValue(of: $0, in: $1) })
         } finish: { _, cores, reply in

@@ -19,7 +19,9 @@ extension CoreState {
         case .clientInfo: return clientInfo(index)
         case .clientID: clients.connections[index].reply.integer(Int(clients.connections[index].id))
         case .clientSetName, .clientSetInfo:
-            guard let label = ClientLabel(call.arguments, reply: &clients.connections[index].reply) else { break }
+            guard let label = ClientLabel(call.arguments, reply: &clients.connections[index].reply) else {
+                break
+            }
             setLabel(label, of: index)
             clients.connections[index].reply.ok()
         case .clientGetName:
@@ -45,12 +47,14 @@ extension CoreState {
     }
 
     private mutating func clientPause(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard let request = ClientPause(call.arguments, at: pauseTime, reply: &clients.connections[index].reply)
+        guard
+            let request = ClientPause(call.arguments, at: pauseTime, reply: &clients.connections[index].reply)
         else {
             return .goOn
         }
         // Inside EXEC the client holds keys, so waiting for all writes would deadlock.
-        return changeAllCores(index, settlesWrites: !clients.connections[index].flags.contains(.executing)) { state in
+        return changeAllCores(index, settlesWrites: !clients.connections[index].flags.contains(.executing)) {
+            state in
             state.pause.begin(request.holdsOnlyWrites ? .writes : .everything, until: request.until)
             state.base.active.insert(.pause)
             state.own.shard.keepsExpired = true
@@ -91,15 +95,20 @@ extension CoreState {
     private mutating func clientImportSource(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let (mode, isLease) = (call.arguments[2], call.arguments[2].spells("lease"))
         if call.arguments.count != (isLease ? 4 : 3) {
-            clients.connections[index].reply.error("ERR wrong number of arguments for 'client|import-source' command")
+            clients.connections[index].reply.error(
+                "ERR wrong number of arguments for 'client|import-source' command")
         } else if !isLease, !mode.spells("on") {
             switchFlag(index, call, .importSource)
         } else if !isLease, !replication.importMode.isOn {
             clients.connections[index].reply.error("ERR Server is not in import mode")
-        } else if clients.connections[index].flags.contains(.restricted), !clients.user(of: index, base).mayRun(.configSet) {
+        } else if clients.connections[index].flags.contains(.restricted),
+            !clients.user(of: index, base).mayRun(.configSet)
+        {
             // Its writes pass the limits on sizes, as a primary's do.
             clients.connections[index].reply.error("NOPERM only a user who may run CONFIG SET can import")
-        } else if base.node.region != nil || own.memory.groups.isInUse, !isLease || !call.arguments[3].spells("0") {
+        } else if base.node.region != nil || own.memory.groups.isInUse,
+            !isLease || !call.arguments[3].spells("0")
+        {
             clients.connections[index].reply.error(
                 "ERR a node of a region, or with limits for key groups, takes no import source")
         } else if !isLease {
@@ -142,7 +151,8 @@ extension CoreState {
         -> Progress
     {
         let client = clients.connections[index].socket
-        let change = caching.perform(command, call.arguments, of: client, reply: &clients.connections[index].reply)
+        let change = caching.perform(
+            command, call.arguments, of: client, reply: &clients.connections[index].reply)
         guard let change else { return .goOn }
         guard let options = change.options, options.redirect != 0 else {
             setTracking(change.options, target: nil, of: index)

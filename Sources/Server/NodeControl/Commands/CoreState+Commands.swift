@@ -21,7 +21,9 @@ extension CoreState {
         case .asking: asking(index)
         case .migrate: return migrate(index, call)
         case .echo: clients.connections[index].reply.bulk(call.arguments[1])
-        case .command: CommandReply.write(nil, call.arguments, base.node.renames, reply: &clients.connections[index].reply)
+        case .command:
+            CommandReply.write(
+                nil, call.arguments, base.node.renames, reply: &clients.connections[index].reply)
         case .debug: return debug(index, call)
         case .info: return info(index, call)
         case .bgsave: return bgsave(index, call)
@@ -29,7 +31,8 @@ extension CoreState {
         case .save: return save(index)
         case .lolwut: SmallCommands.lolwut(call.arguments, reply: &clients.connections[index].reply)
         case .shutdown: return shutdown(index, call)
-        case .time: SmallCommands.time(micros: SystemClock.wallNanos / 1000, reply: &clients.connections[index].reply)
+        case .time:
+            SmallCommands.time(micros: SystemClock.wallNanos / 1000, reply: &clients.connections[index].reply)
         case .mcflush: scheduleFlush(index, call)
         case .mcstats: return memcachedStats(index, call)
         case .waitaof: return waitaof(index, call)
@@ -57,7 +60,8 @@ extension CoreState {
         switch command {
         case .commandCount, .commandDocs, .commandGetKeys, .commandGetKeysAndFlags, .commandHelp,
             .commandInfo, .commandList:
-            CommandReply.write(command, call.arguments, base.node.renames, reply: &clients.connections[index].reply)
+            CommandReply.write(
+                command, call.arguments, base.node.renames, reply: &clients.connections[index].reply)
         case .configHelp, .memoryHelp, .latencyHelp, .slowlogHelp, .functionHelp, .scriptHelp, .regionHelp,
             .aclHelp, .commandlogHelp, .moduleHelp, .hotkeysHelp:
             CommandReply.help(of: command.container, reply: &clients.connections[index].reply)

@@ -14,7 +14,8 @@ extension CoreState {
                 "ERR value is not an integer or out of range" as StaticString)
         }
         guard !base.node.renames.hidden.contains(.flushdb) else {
-            return clients.connections[index].reply.error("ERR FLUSHDB is disabled or renamed" as StaticString)
+            return clients.connections[index].reply.error(
+                "ERR FLUSHDB is disabled or renamed" as StaticString)
         }
         base.node.flushDueMillis.store(
             MemcachedProtocol.deadline(of: exptime, now: base.now.rawValue) ?? 0, ordering: .relaxed)
@@ -34,6 +35,7 @@ extension CoreState {
         let request = RequestCopy(bytes: Array("FLUSHDB".utf8), ranges: [ArgumentRange(offset: 0, length: 7)])
         let call = Call(
             .flushdb, request.arguments, hash: .none, database: DatabaseIndex(number: 0), now: base.now)
-        launch(makeStep(dividing: call, base.commands.profile(of: .flushdb), for: (.none, 0, .v2), account: nil))
+        launch(
+            makeStep(dividing: call, base.commands.profile(of: .flushdb), for: (.none, 0, .v2), account: nil))
     }
 }

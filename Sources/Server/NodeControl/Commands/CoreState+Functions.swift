@@ -42,10 +42,13 @@ extension CoreState {
             if room == .none { throw ScriptError("\(Refusal.outOfMemory)") }
         }
         let change = try functionLoader.change(for: call.arguments, isRepeated: clients.isPrimaryLink(index))
-        if base.conditions.contains(.synchronous), let progress = holdReplyForReplicas(index, for: .function) {
+        if base.conditions.contains(.synchronous), let progress = holdReplyForReplicas(index, for: .function)
+        {
             return progress
         }
-        let (copy, database, caller) = (RequestCopy(call.arguments), call.database, clients.connections[index].socket)
+        let (copy, database, caller) = (
+            RequestCopy(call.arguments), call.database, clients.connections[index].socket
+        )
         let corePort = clients.endpoint(of: index, base)?.index
         if let holder = clients.connections[index].heldLocks?.step, call.flags.contains(.holdsKeys) {
             own.beginCollecting(for: holder.part(of: base.id), base)
@@ -70,7 +73,8 @@ extension CoreState {
         _ change: FunctionSet.Change, _ request: RequestCopy, in database: DatabaseIndex, corePort: Int?
     ) -> [UInt8] {
         base.node.scripting.apply(
-            change, of: request, in: database, corePort: corePort, now: base.now, shard: &own.shard, effects: &own.effects)
+            change, of: request, in: database, corePort: corePort, now: base.now, shard: &own.shard,
+            effects: &own.effects)
     }
 
     /// A snapshot's libraries take the place of the node's. Returns what is wrong with them.

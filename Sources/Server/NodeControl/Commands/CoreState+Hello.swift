@@ -64,7 +64,9 @@ extension CoreState {
 
     /// RESET: as if the client had just connected. What its library said of itself stays.
     mutating func reset(_ index: ConnectionIndex) {
-        if clients.connections[index].flags.contains(.monitor) { forgetMonitor(clients.connections[index].socket) }
+        if clients.connections[index].flags.contains(.monitor) {
+            forgetMonitor(clients.connections[index].socket)
+        }
         clients.connections[index].flags.subtract([
             .monitor, .readOnly, .replyOff, .replySkipNext, .noTouch, .authenticated, .marksScriptErrors,
             .shared, .importSource,

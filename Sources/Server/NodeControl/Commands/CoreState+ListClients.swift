@@ -38,7 +38,9 @@ extension CoreState {
                 state.passes($0, selection) && state.clients.connections[$0].id != spared
             }
             return Listing(
-                lines: chosen.map { Listing.Line(state.info(of: $0), watched: state.clients.watched($0).keys) })
+                lines: chosen.map {
+                    Listing.Line(state.info(of: $0), watched: state.clients.watched($0).keys)
+                })
         } then: { answers in
             guard let question = Listing.question(after: answers) else { return nil }
             return { Listing(ids: $0.answer(question)) }

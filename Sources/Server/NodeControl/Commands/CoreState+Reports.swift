@@ -73,11 +73,14 @@ extension CoreState {
             return .goOn
         }
         let (socket, cores) = (clients.connections[index].socket, UInt64(base.coreCount))
-        let (visibility, tracksIdleTime) = (clients.visibility(to: socket, base), !call.flags.contains(.tracksFrequency))
+        let (visibility, tracksIdleTime) = (
+            clients.visibility(to: socket, base), !call.flags.contains(.tracksFrequency)
+        )
         let (core, waiting) = (listing.cursor % cores, awaitCores(index))
         collect(on: [CoreID(Int(core))], for: waiting) { state in
             listing.page(
-                of: state.own.shard, from: listing.cursor / cores, tracksIdleTime: tracksIdleTime, at: state.base.now
+                of: state.own.shard, from: listing.cursor / cores, tracksIdleTime: tracksIdleTime,
+                at: state.base.now
             ) {
                 visibility.reveals($0, in: 0)
             }
@@ -85,7 +88,8 @@ extension CoreState {
             let (lines, cursor) = pages[0]
             let next = cursor != 0 ? cursor * cores + core : (core + 1) % cores
             var text = Array("\(next)\n".utf8) + lines
-            if state.clients.isCurrent(socket), let client = state.clients.connections[socket.index].memcached {
+            if state.clients.isCurrent(socket), let client = state.clients.connections[socket.index].memcached
+            {
                 var listing = listing
                 listing.advance(over: lines, to: next)
                 (client.listing, text) = (listing, lines)
@@ -106,7 +110,8 @@ extension CoreState {
             )
         } then: { state, cores in
             let report = state.nodeReport(cores.map(\.answer))
-            state.base.node.admin.metrics.deliver(MetricsReport(node: report, hotKeys: cores.flatMap(\.hotKeys)))
+            state.base.node.admin.metrics.deliver(
+                MetricsReport(node: report, hotKeys: cores.flatMap(\.hotKeys)))
         }
     }
 
@@ -131,7 +136,8 @@ extension CoreState {
     ) -> Progress {
         let needs = needs ?? sections.reduce([]) { $0.union($1.needs) }
         let cores =
-            needs.contains(.allCores) ? (0..<base.coreCount).map { CoreID($0) } : [needs.isEmpty ? base.id : .first]
+            needs.contains(.allCores)
+            ? (0..<base.coreCount).map { CoreID($0) } : [needs.isEmpty ? base.id : .first]
         // The question has to follow the connection's earlier requests to each core.
         guard cores != [base.id], clients.mayReportInPipeline(index, base) else {
             return askAllCores(for: index, only: cores, { $0.coreAnswer(needs: needs) }) {
@@ -153,7 +159,8 @@ extension CoreState {
                 }
             }
             if asked.isEmpty {
-                return askAllCores(for: index, only: [base.id], { complete(&$0, []) }) { state, answers, reply in
+                return askAllCores(for: index, only: [base.id], { complete(&$0, []) }) {
+                    state, answers, reply in
                     write(state.nodeReport(answers[0], for: sections), &reply)
                 }
             }
@@ -184,7 +191,8 @@ extension CoreState {
 
     mutating func coreAnswer(needs: ReportNeeds) -> CoreAnswer {
         if needs.contains(.allCores),
-            base.instant >= control.reports.nextClientCount || clients.connectionCount <= ReportState.connectionsCountedMax
+            base.instant >= control.reports.nextClientCount
+                || clients.connectionCount <= ReportState.connectionsCountedMax
         {
             countClients()
         }
@@ -239,7 +247,9 @@ extension CoreState {
             counts.inputBufferMax = max(counts.inputBufferMax, clients.connections[index].inputCapacity)
             counts.outputBufferMax = max(counts.outputBufferMax, clients.connections[index].outputCapacity)
             if clients.connections[index].flags.contains(.monitor) { counts.monitors += 1 }
-            if clients.connections[index].flags.isSuperset(of: [.replicaLink, .counted]) { counts.replicas += 1 }
+            if clients.connections[index].flags.isSuperset(of: [.replicaLink, .counted]) {
+                counts.replicas += 1
+            }
             if clients.connections[index].flags.contains(.subscribed) { counts.subscribers += 1 }
             counts.watching.clients += min(1, clients.watched(index).count)
             counts.watching.keys += clients.watched(index).count
@@ -263,12 +273,15 @@ extension CoreState {
             addFeatures(cores, nowMicros: nowMicros, to: &info)
         }
 
-        let regionFields = base.node.region?.infoFields(journalEnd: base.node.journal.end, nowMillis: base.now.rawValue)
+        let regionFields = base.node.region?.infoFields(
+            journalEnd: base.node.journal.end, nowMillis: base.now.rawValue)
         for (name, value) in regionFields ?? [] { info.regions.field(name, value) }
 
         var report = admin.nodeReport(
             cores.map(\.report), features: info, for: sections, nowMicros: nowMicros)
-        (report.facts.startedAt, report.facts.runID) = (base.node.identity.startedAt, base.node.identity.runID)
+        (report.facts.startedAt, report.facts.runID) = (
+            base.node.identity.startedAt, base.node.identity.runID
+        )
         (report.facts.corePorts, report.facts.tls) = (base.node.corePorts, base.node.tls.report)
         report.facts.usedBytesPeak = base.node.memory.updatePeak()
         report.facts.usedBytesAtStart = base.node.memory.startupBytes
@@ -286,7 +299,9 @@ extension CoreState {
                 KeyGroupReport(groups).fullestGroup(unableToEvictBy: policy)
             }
         }
-        (info.scripts, info.evictedScripts) = (base.node.scripting.infoLines, base.node.scripting.scripts.evictedCount)
+        (info.scripts, info.evictedScripts) = (
+            base.node.scripting.infoLines, base.node.scripting.scripts.evictedCount
+        )
         (info.scriptCacheBytes, info.functionBytes) = base.node.scripting.codeBytes
 
         let names = SubscriptionKind.allCases.map(base.node.subscriptions.nameCount)
@@ -315,7 +330,8 @@ extension CoreState {
             changes: cores.reduce(0) { $0 + $1.report.changes })
 
         info.persistence.append(
-            base.node.aof.persistenceLines(cores.map(\.aof), measuresFiles: own.feedsAOF, nowSeconds: nowSeconds))
+            base.node.aof.persistenceLines(
+                cores.map(\.aof), measuresFiles: own.feedsAOF, nowSeconds: nowSeconds))
         info.aofBufferBytes = cores.reduce(0) { $0 + $1.aof.pendingBytes }
         if cores.contains(where: \.aof.isOn) { info.aofCommitMethod = base.node.aof.commitMethod.rawValue }
 

@@ -8,7 +8,8 @@ extension CoreState {
     mutating func subscribe(_ index: ConnectionIndex, _ call: borrowing Call, _ kind: SubscriptionKind) {
         guard clients.connections[index].flags.isDisjoint(with: .replicationLink) else { return }
         pubsub.subscribe(
-            index, call.arguments, kind, bytesMax: base.tuning.queryBufferLimit, reply: &clients.connections[index].reply)
+            index, call.arguments, kind, bytesMax: base.tuning.queryBufferLimit,
+            reply: &clients.connections[index].reply)
         updateSubscribedFlag(index)
     }
 
@@ -30,7 +31,8 @@ extension CoreState {
             return .goOn
         }
         let query = SubscriptionQuery.parse(
-            command, call.arguments, directory: base.node.subscriptions, reply: &clients.connections[index].reply)
+            command, call.arguments, directory: base.node.subscriptions,
+            reply: &clients.connections[index].reply)
         guard let query else { return .goOn }
         let cores = own.map { [$0] } ?? base.node.subscriptions.listeningCores.map { CoreID($0) }
         return askAllCores(for: index, only: cores.isEmpty ? [base.id] : cores) {

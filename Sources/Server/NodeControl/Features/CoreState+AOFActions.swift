@@ -11,8 +11,10 @@ extension CoreState {
             continueReplay(upTo: ceiling)
         }
         if !aof.waits.isEmpty {
-            let offsets = aof.waitsForReplicas ? replication.offsetsAwaitingAck() : base.node.replication.offsets
-            aof.endWaits(offsets, isReplica: replication.isReplica, isStopping: base.isStopping, at: base.instant)
+            let offsets =
+                aof.waitsForReplicas ? replication.offsetsAwaitingAck() : base.node.replication.offsets
+            aof.endWaits(
+                offsets, isReplica: replication.isReplica, isStopping: base.isStopping, at: base.instant)
         }
         if own.feedsAOF || aof.refusal != 0 { aof.followRefusal() }
         performAOFActions()
@@ -49,7 +51,8 @@ extension CoreState {
         case .restate(let keys):
             for key in keys {
                 own.effects.restate(
-                    key.name.span.raw, own.shard.hash(key.name.span.raw), in: key.database, at: base.now, on: &own.shard)
+                    key.name.span.raw, own.shard.hash(key.name.span.raw), in: key.database, at: base.now,
+                    on: &own.shard)
             }
         case .setReplaying(let isOn): own.shard.isReplaying = isOn
         case .countReplicas(let wait): aof.answer(wait, replicas: replicaCount(syncedTo: wait.offset))
@@ -77,7 +80,8 @@ extension CoreState {
     private var circumstances: NodeCircumstances {
         NodeCircumstances(
             moment: base.moment, job: snapshots.job, isLoading: base.conditions.contains(.loading),
-            isServing: base.node.isServing.load(ordering: .relaxed), isStopping: base.isStopping, isFeeding: own.feedsAOF)
+            isServing: base.node.isServing.load(ordering: .relaxed), isStopping: base.isStopping,
+            isFeeding: own.feedsAOF)
     }
 
     /// `CONFIG SET appendonly yes`
@@ -96,7 +100,8 @@ extension CoreState {
 
     mutating func rewriteIfDue() {
         guard base.id == .first else { return }
-        aof.rewriteIfDue(in: circumstances, dataBytes: base.node.usedBytes, flushCount: UInt64(own.shard.flushCount))
+        aof.rewriteIfDue(
+            in: circumstances, dataBytes: base.node.usedBytes, flushCount: UInt64(own.shard.flushCount))
         performAOFActions()
     }
 
@@ -128,7 +133,8 @@ extension CoreState {
     mutating func waitaof(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let (isFeeding, isReplica) = (own.feedsAOF, replication.isReplica)
         let parsed = aof.parseWait(
-            call.arguments, isFeeding: isFeeding, isReplica: isReplica, reply: &clients.connections[index].reply)
+            call.arguments, isFeeding: isFeeding, isReplica: isReplica,
+            reply: &clients.connections[index].reply)
         guard let wanted = parsed else { return .goOn }
         // The client's earlier commands may still be on their way to another core.
         guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
@@ -176,7 +182,8 @@ extension CoreState {
         if clients.heldReplies.connections.isEmpty { return true }
         if clients.hasAOFStatusChanged(base) { return false }
         if aof.holdsWriter { return true }
-        base.node.aof.status.sleepers[base.id.index / 64].value.bitwiseOr(1 << (base.id.index % 64), ordering: .releasing)
+        base.node.aof.status.sleepers[base.id.index / 64].value.bitwiseOr(
+            1 << (base.id.index % 64), ordering: .releasing)
         // Pairs with the fence in `wakeCoresAwaitingAOF`: we see the new status, or the writer sees our bit.
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         return !clients.hasAOFStatusChanged(base)

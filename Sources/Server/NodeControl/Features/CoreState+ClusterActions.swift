@@ -11,7 +11,8 @@ extension CoreState {
     mutating func runClusterFeature() {
         if cluster.hasKeyJobs {
             let isPaused = pause.isActive || base.conditions.contains(.loading)
-            for key in cluster.nextKeysToPurge(on: own.shard, isPaused: isPaused) where !own.isKeyLocked(key) {
+            for key in cluster.nextKeysToPurge(on: own.shard, isPaused: isPaused) where !own.isKeyLocked(key)
+            {
                 cluster.purge(key, from: &own.shard)
             }
             cluster.continueListing(on: own.shard, at: base.instant)
@@ -29,7 +30,9 @@ extension CoreState {
         performClusterActions()
         if migration.isExporting { continueExport() }
         // A node may stop before the next tick, and has to say so.
-        guard cluster.isBusDue(at: base.instant, hasLinkEvents: !links.changedBusLinks.isEmpty || base.isStopping)
+        guard
+            cluster.isBusDue(
+                at: base.instant, hasLinkEvents: !links.changedBusLinks.isEmpty || base.isStopping)
         else { return }
         cluster.runBus(clusterInputs, links: &links)
         performClusterActions()
@@ -47,9 +50,12 @@ extension CoreState {
     mutating func performCluster(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
     {
         guard hasCluster else { return refuseCluster(index) }
-        if ClusterQuery.answerAtOnce(subcommand, call.arguments, reply: &clients.connections[index].reply) { return }
+        if ClusterQuery.answerAtOnce(subcommand, call.arguments, reply: &clients.connections[index].reply) {
+            return
+        }
         let view = ClusterView(
-            address: cluster.address(forClientAt: clients.tcpDescriptor(index)), ids: base.node.identity.endpointIDs,
+            address: cluster.address(forClientAt: clients.tcpDescriptor(index)),
+            ids: base.node.identity.endpointIDs,
             ports: clients.corePorts(for: index, base), own: base.id)
         view.answer(subcommand, reply: &clients.connections[index].reply)
     }
@@ -80,7 +86,8 @@ extension CoreState {
             return .goOn
         }
         let client = ClusterClient(
-            socket: clients.connections[index].socket, id: clients.connections[index].id, descriptor: clients.tcpDescriptor(index),
+            socket: clients.connections[index].socket, id: clients.connections[index].id,
+            descriptor: clients.tcpDescriptor(index),
             isOnCorePort: flags.contains(.corePort), usesOtherPort: clients.usesOtherPort(index, base))
         let pending = awaitClusterReply(index, isReport: isReport)
         cluster.submit(query, from: client, for: pending)
@@ -92,7 +99,8 @@ extension CoreState {
     }
 
     private mutating func slotStatistics(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        let query = SlotStatsQuery(call.arguments, settings: base.tuning.traffic, reply: &clients.connections[index].reply)
+        let query = SlotStatsQuery(
+            call.arguments, settings: base.tuning.traffic, reply: &clients.connections[index].reply)
         guard let query else { return .goOn }
         return askAllCores(for: index, { $0.cluster.answer(query, from: $0.own.shard) }) {
             query.write($1, slots: $0.cluster.shardSlots, to: &$2)
@@ -103,7 +111,8 @@ extension CoreState {
     mutating func clusterScan(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let scan = ClusterScan(
-            call.arguments, on: cluster, runID: base.node.identity.runID, reply: &clients.connections[index].reply)
+            call.arguments, on: cluster, runID: base.node.identity.runID,
+            reply: &clients.connections[index].reply)
         guard let scan else { return .goOn }
         return askAllCores(for: index, only: [scan.core], { scan.step(on: $0.own.shard, at: $0.base.now) }) {
             scan.write($1[0], served: $0.cluster.shardSlots, to: &$2)

@@ -69,7 +69,8 @@ extension CoreState {
 
     private mutating func receive(migration message: MigrationMessage) {
         migration.receive(
-            message, at: base.moment, settings: migrationSettings, shard: &own.shard, effects: &own.effects, links: &links,
+            message, at: base.moment, settings: migrationSettings, shard: &own.shard, effects: &own.effects,
+            links: &links,
             journal: base.node.journal)
         performMigrationActions()
     }
@@ -96,7 +97,8 @@ extension CoreState {
         case .read(let piece):
             let isLocked = piece.keyToCheck.map { own.isKeyLocked($0) } ?? false
             if !isLocked { own.publishEffects(base) }
-            migration.read(piece, isLocked: isLocked, on: &own.shard, journal: base.node.journal, at: base.now)
+            migration.read(
+                piece, isLocked: isLocked, on: &own.shard, journal: base.node.journal, at: base.now)
         case .beginJournaling(let job):
             beginStepOnAllShards(mayStartJournal: true) {
                 $0.own.setJournals(true, for: .migration, &$0.base)
@@ -118,6 +120,6 @@ extension CoreState {
         } finish: {
             $0.receive(migration: .locked(transfer: keys.transfer))
         }
-return makeStep(task, locking: keys)
+        return makeStep(task, locking: keys)
     }
 }

@@ -58,11 +58,13 @@ extension CoreState {
 
     private func isUnderWay(_ transaction: Transaction, of client: SocketID) -> Bool {
         guard clients.isCurrent(client), isChangingNode(client.index) else { return false }
-        if let wait = control.change.fileWait, wait.executed == transaction.executed, base.instant >= wait.deadline
+        if let wait = control.change.fileWait, wait.executed == transaction.executed,
+            base.instant >= wait.deadline
         {
             return false
         }
-        return clients.connections[client.index].heldLocks != nil || clients.connections[client.index].flags.contains(.resuming)
+        return clients.connections[client.index].heldLocks != nil
+            || clients.connections[client.index].flags.contains(.resuming)
     }
 
     private mutating func endNodeChange() {

@@ -19,7 +19,8 @@ extension CoreState {
                 followOwnSlots()
             }
             regions.driveLinks(
-                upTo: end, over: &links, login: base.tuning.replication, usesTLS: base.tuning.tls.coversReplication,
+                upTo: end, over: &links, login: base.tuning.replication,
+                usesTLS: base.tuning.tls.coversReplication,
                 at: base.moment)
             performRegionActions()
         }

@@ -107,7 +107,8 @@ extension CoreState {
 
     mutating func performReplication(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let flags = clients.connections[index].flags
-        var client = ReplicationClient(id: clients.connections[index].socket, number: clients.connections[index].id)
+        var client = ReplicationClient(
+            id: clients.connections[index].socket, number: clients.connections[index].id)
         client.options = clients.connections[index].identity?.replicaOptions ?? ReplicaOptions()
         client.isInTransaction = flags.contains(.executing)
         client.awaitsReplies = !clients.connections[index].order.isEmpty
@@ -197,7 +198,8 @@ extension CoreState {
             (held.isParked, held.dropsOutput) = (
                 blocking.waiters[client] != nil, clients.connections[index].dropsOutput
             )
-            replication.settleHeldWrites(of: client, held, by: offsets, replies: &clients.connections[index].reply)
+            replication.settleHeldWrites(
+                of: client, held, by: offsets, replies: &clients.connections[index].reply)
             performReplicationActions()
         }
     }

@@ -11,7 +11,9 @@ extension CoreState {
         saveIfDue()
         rewriteIfDue()
         if base.id == .first {
-            if !aof.logLoadProgress(nowSeconds: base.now.rawValue / 1000) { snapshots.logLoadProgress(at: base.moment) }
+            if !aof.logLoadProgress(nowSeconds: base.now.rawValue / 1000) {
+                snapshots.logLoadProgress(at: base.moment)
+            }
             snapshots.logSaveProgress(at: base.instant)
             flushIfDue()
         }

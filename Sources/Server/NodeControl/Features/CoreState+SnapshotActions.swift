@@ -11,16 +11,19 @@ extension CoreState {
         if snapshots.isWalking {
             // All writers wait for the last snapshot, so it does not rest for readers.
             let requests =
-                pause.isForGood ? 0 : base.statistics.counters.receives &+ base.statistics.counters.hopBatchesServed
+                pause.isForGood
+                ? 0 : base.statistics.counters.receives &+ base.statistics.counters.hopBatchesServed
             let cycles = snapshots.runSlice(
-                on: &own.shard, requestCount: requests, awaitsSpace: base.node.replication.spoolSpace.isOverdrawn,
+                on: &own.shard, requestCount: requests,
+                awaitsSpace: base.node.replication.spoolSpace.isOverdrawn,
                 at: base.instant)
             base.noteLatency(cycles, of: .snapshotSlice)
             performSnapshotActions()
             followCongestion()
         }
         if let ceiling = own.compression.loadCeiling(of: own.shard) {
-            snapshots.continueLoading(into: &own.shard, upTo: ceiling, stripeWidth: base.stripeWidth, at: base.now)
+            snapshots.continueLoading(
+                into: &own.shard, upTo: ceiling, stripeWidth: base.stripeWidth, at: base.now)
         }
         performSnapshotActions()
     }
@@ -52,17 +55,21 @@ extension CoreState {
         return follow(result, index)
     }
 
-    mutating func lastsave(_ index: ConnectionIndex) { snapshots.lastsave(reply: &clients.connections[index].reply) }
+    mutating func lastsave(_ index: ConnectionIndex) {
+        snapshots.lastsave(reply: &clients.connections[index].reply)
+    }
 
     mutating func debugReload(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let result = snapshots.debugReload(
-            call.arguments, isNodeLoading: base.conditions.contains(.loading), reply: &clients.connections[index].reply)
+            call.arguments, isNodeLoading: base.conditions.contains(.loading),
+            reply: &clients.connections[index].reply)
         return follow(result, index)
     }
 
     mutating func shutdown(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let result = snapshots.shutdown(
-            call.arguments, clientID: clients.connections[index].id, stopConditions, reply: &clients.connections[index].reply)
+            call.arguments, clientID: clients.connections[index].id, stopConditions,
+            reply: &clients.connections[index].reply)
         return follow(result, index)
     }
 
@@ -114,7 +121,8 @@ extension CoreState {
     /// On the first core: keeps the spools out of the space that the next snapshot or AOF rewrite needs.
     func reserveDiskSpace() {
         let isDue = base.tuning.log.isOn || base.tuning.snapshots.hasSavePoints
-        base.node.replication.spoolSpace.reserve(snapshots.diskBytesNeeded(forData: base.node.usedBytes, isDue: isDue))
+        base.node.replication.spoolSpace.reserve(
+            snapshots.diskBytesNeeded(forData: base.node.usedBytes, isDue: isDue))
     }
 
     var snapshotBytesHeld: Int { snapshots.bytesHeld(beside: own.shard) }
@@ -123,12 +131,15 @@ extension CoreState {
 
     /// Reads every core's panel, and only the first core needs it.
     private var shardTotals: Snapshots.Totals {
-        base.id == .first ? Snapshots.Totals(usedBytes: base.node.usedBytes, changes: base.node.changes) : Snapshots.Totals()
+        base.id == .first
+            ? Snapshots.Totals(usedBytes: base.node.usedBytes, changes: base.node.changes)
+            : Snapshots.Totals()
     }
 
     private var stopConditions: Snapshots.StopConditions {
         Snapshots.StopConditions(
-            busyScriptError: base.node.scripting.running.busyError, isWritingInitialAOF: base.node.isBeginningLog,
+            busyScriptError: base.node.scripting.running.busyError,
+            isWritingInitialAOF: base.node.isBeginningLog,
             hasServed: base.node.isServing.load(ordering: .acquiring), ownsSlots: base.node.ownsSlots)
     }
 

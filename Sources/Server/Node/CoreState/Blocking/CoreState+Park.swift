@@ -64,7 +64,8 @@ extension CoreState {
             if !cores.contains(core) { cores.append(core) }
         }
         let waiter = Waiter(
-            attempt, wait, socket: clients.connections[index].socket, descriptor: clients.connections[index].descriptor,
+            attempt, wait, socket: clients.connections[index].socket,
+            descriptor: clients.connections[index].descriptor,
             database: clients.connections[index].database, version: clients.connections[index].reply.version,
             account: clients.connections[index].account, origin: base.id, cores: cores, at: base.instant)
         if blocking.waiters.isEmpty { blocking.wasReplica = replication.isReplica }
@@ -72,7 +73,13 @@ extension CoreState {
         base.node.waiterCount.value.add(1, ordering: .relaxed)
         base.active.insert(.blocking)
         if waiter.deadline != nil { blocking.timed.insert(waiter, at: placeAmongTimed(waiter)) }
-        for core in cores { if core == base.id { own.enqueue(waiter, &base) } else { base.tell(core) { $0.own.enqueue(waiter, &$0.base) } } }
+        for core in cores {
+            if core == base.id {
+                own.enqueue(waiter, &base)
+            } else {
+                base.tell(core) { $0.own.enqueue(waiter, &$0.base) }
+            }
+        }
         block(index, for: .keys)
         if let error = obstacle(to: waiter) { endWait(of: waiter.socket, .error(error)) }
     }
@@ -104,7 +111,9 @@ extension CoreState {
 
     /// The connection is being closed.
     mutating func abandonWait(of socket: SocketID) {
-        guard clients.connections[socket.index].wait == .firstAttempt || clients.connections[socket.index].wait == .keys
+        guard
+            clients.connections[socket.index].wait == .firstAttempt
+                || clients.connections[socket.index].wait == .keys
         else { return }
         blocking.attempts[socket] = nil
         endWait(of: socket, .clientLeft)
@@ -131,7 +140,11 @@ extension CoreState {
         let place = placeAmongTimed(waiter)
         if place < blocking.timed.count, blocking.timed[place] === waiter { blocking.timed.remove(at: place) }
         for core in waiter.cores where core != server {
-            if core == base.id { own.dequeue(waiter) } else { base.tell(core, isQuiet: true) { $0.own.dequeue(waiter) } }
+            if core == base.id {
+                own.dequeue(waiter)
+            } else {
+                base.tell(core, isQuiet: true) { $0.own.dequeue(waiter) }
+            }
         }
         guard clients.isCurrent(waiter.socket) else { return }
         let index = waiter.socket.index

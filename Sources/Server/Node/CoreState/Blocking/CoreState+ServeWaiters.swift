@@ -22,16 +22,19 @@ extension CoreState {
 
     /// The same, also for the keys that were in the way before.
     mutating func serveDeferredWaiters(after holder: Step? = nil) {
-        guard own.isBetweenCommands(base), !own.waiterQueues.deferred.isEmpty else { return serveWaiters(after: holder) }
+        guard own.isBetweenCommands(base), !own.waiterQueues.deferred.isEmpty else {
+            return serveWaiters(after: holder)
+        }
         let deferred = own.waiterQueues.deferred.sorted { $0.rawValue < $1.rawValue }
         own.waiterQueues.deferred = []
         for hash in deferred { serveOrDefer(hash, after: holder) }
         serveWaiters(after: holder)
     }
 
-
     private mutating func serveOrDefer(_ hash: KeyHash, after holder: Step?) {
-        if !own.isBetweenCommands(base) || !serveQueue(hash, after: holder) { own.waiterQueues.deferred.insert(hash) }
+        if !own.isBetweenCommands(base) || !serveQueue(hash, after: holder) {
+            own.waiterQueues.deferred.insert(hash)
+        }
     }
 
     /// Tries the waiters for one key, oldest first. False if that has to be repeated later.
@@ -39,11 +42,13 @@ extension CoreState {
         guard own.shard.awaited.resumePass(hash) else { return true }
         guard !base.conditions.contains(.loading), own.isFree(hash, after: holder, base) else { return false }
         chooseExpiryView(for: [])
-        while let next = own.shard.awaited.nextWaiter(hash), let waiter = own.waiterQueues.queued[next.number] {
+        while let next = own.shard.awaited.nextWaiter(hash), let waiter = own.waiterQueues.queued[next.number]
+        {
             let request = waiter.request
             let entry = own.shard.find(
                 request.arguments[next.keyIndex], hash, in: waiter.database, at: base.now, .peek)
-            let delay = waiter.wait.millisUntilClaim(in: entry, request.arguments, on: own.shard, at: base.now)
+            let delay = waiter.wait.millisUntilClaim(
+                in: entry, request.arguments, on: own.shard, at: base.now)
             if let delay { own.waiterQueues.sweep(inMillis: delay, from: base.instant) }
             guard
                 delay == 0
@@ -73,8 +78,6 @@ extension CoreState {
         return true
     }
 
-
-
     /// Whether this core may run the waiter's command now: what admission checks for a new request.
     private mutating func mayServe(_ waiter: Waiter, after holder: Step?) -> Bool {
         // A script keeps it from the keys that it holds, and only from those.
@@ -102,7 +105,6 @@ extension CoreState {
     private static func hasHungUp(_ descriptor: Int32) -> Bool {
         descriptor >= 0 && SocketAddress.hasHungUp(descriptor)
     }
-
 
     /// Runs the command of a claimed waiter, here or as a step.
     private mutating func retry(_ waiter: Waiter, for hash: KeyHash, withAllKeys: Bool) {

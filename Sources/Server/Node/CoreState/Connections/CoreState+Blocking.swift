@@ -41,7 +41,6 @@ extension CoreState {
         return .stopBefore
     }
 
-
     /// So many replies wait to be sent that making more would only fill memory.
     mutating func throttle(_ index: ConnectionIndex) {
         // Others wait for its keys: it goes on, whether it reads or not.
@@ -49,9 +48,6 @@ extension CoreState {
         clients.connections[index].flags.insert(.throttled)
         limitQueryBuffer(index)
     }
-
-
-
 
     /// A new turn begins.
     mutating func takeUpPostponed() {
@@ -81,7 +77,9 @@ extension Core where Ring: ~Copyable {
                 }
                 let index = socket.index
                 state.clients.connections[index].flags.remove(.resuming)
-                if state.clients.connections[index].flags.contains(.executing) { _ = state.continueExecuting(index) }
+                if state.clients.connections[index].flags.contains(.executing) {
+                    _ = state.continueExecuting(index)
+                }
                 state.clients.addToFlushList(index)
                 if state.clients.connections[index].flags.isDisjoint(with: .refusing),
                     !state.clients.connections[index].queryBuffer.isEmpty

@@ -4,25 +4,15 @@ import Hooks
 // Connections as other clients see them: CLIENT INFO, LIST and KILL.
 extension CoreState {
 
-
-
-
-
-
-
-
     // MARK: Describing
-
 
     /// The connection's line of CLIENT LIST, without its line feed.
     package func clientDescription(_ index: ConnectionIndex) -> String { info(of: index).description }
 
-
-
-
     package func info(of index: ConnectionIndex) -> ClientInfo {
         let (flags, socket, identity) = (
-            clients.connections[index].flags, clients.connections[index].socket, clients.connections[index].identity
+            clients.connections[index].flags, clients.connections[index].socket,
+            clients.connections[index].identity
         )
         let states: [(Connection.Flags, ClientInfo.State)] = [
             (.monitor, .monitor), (.replicaLink, .replica), (.primaryLink, .primary),
@@ -43,22 +33,31 @@ extension CoreState {
         info.library = (identity?.libraryName ?? [], identity?.libraryVersion ?? [])
         info.user = clients.isPrimaryLink(index) ? nil : clients.user(of: index, base).nameBytes
         info.idleMillis = base.now.rawValue - clients.connections[index].lastActiveAt
-        (info.database, info.version) = (clients.connections[index].database.number, clients.connections[index].reply.version)
+        (info.database, info.version) = (
+            clients.connections[index].database.number, clients.connections[index].reply.version
+        )
         info.subscriptions.channels = pubsub.subscriptions.count(.channel, of: index)
         info.subscriptions.patterns = pubsub.subscriptions.count(.pattern, of: index)
         info.subscriptions.shardChannels = pubsub.subscriptions.count(.shardChannel, of: index)
         if info.states.contains(.inTransaction) {
             info.queuedCommands = clients.connections[index].transaction?.count ?? 0
         }
-        info.lastCommand = flags.contains(.executing) ? "exec" : clients.connections[index].lastCommand.spec?.name
-        (info.watchedKeys, info.followsRedirects) = (clients.watched(index).count, flags.contains(.followsRedirects))
+        info.lastCommand =
+            flags.contains(.executing) ? "exec" : clients.connections[index].lastCommand.spec?.name
+        (info.watchedKeys, info.followsRedirects) = (
+            clients.watched(index).count, flags.contains(.followsRedirects)
+        )
         info.isSending = flags.contains(.sending)
-        info.queryBuffer = (clients.connections[index].queryBuffer.count, clients.connections[index].queryBuffer.capacity)
+        info.queryBuffer = (
+            clients.connections[index].queryBuffer.count, clients.connections[index].queryBuffer.capacity
+        )
         info.argumentBytes =
-            clients.connections[index].order.requestBytes + (blocking.waiters[socket]?.request.bytes.count ?? 0)
+            clients.connections[index].order.requestBytes
+            + (blocking.waiters[socket]?.request.bytes.count ?? 0)
         info.transactionBytes = clients.connections[index].transaction?.bytes ?? 0
         info.output = (
-            clients.connections[index].outputBytes + replication.lag(of: socket), clients.connections[index].outputCapacity
+            clients.connections[index].outputBytes + replication.lag(of: socket),
+            clients.connections[index].outputCapacity
         )
         info.totalBytes = clients.connections[index].bytes + stateBytes(of: index)
         return info

@@ -29,7 +29,8 @@ extension CoreState {
             count > max(base.tuning.blockedInputLimit, clients.connections[index].outputBytes)
         {
             // What it asks takes more room by now than what it does not read: most replies are shorter than their requests.
-            clients.connections[index].patience = UInt32(clamping: (clients.connections[index].outputBytes + count) >> 10)
+            clients.connections[index].patience = UInt32(
+                clamping: (clients.connections[index].outputBytes + count) >> 10)
             return clients.endThrottle(index)
         }
         // While it is blocked the peer's window fills instead. Not so for one that is throttled: many clients write all of a
@@ -53,6 +54,7 @@ extension CoreState {
         let mustPause = mayPause && count > (flags.contains(.receivesBulk) ? BulkInput.bytesMin : most)
         guard mustPause != isPaused, !flags.contains(.peerClosed) else { return }
         clients.connections[index].flags.formSymmetricDifference(.receivePaused)
-        clients.receiveList.append(ReceiveChange(socket: clients.connections[index].socket, isPause: mustPause))
+        clients.receiveList.append(
+            ReceiveChange(socket: clients.connections[index].socket, isPause: mustPause))
     }
 }

@@ -66,7 +66,8 @@ extension CoreState {
             clients.uncount(index, base)
             clients.connections[index].flags.insert(.inReserve)
             follow(
-                admin.reserve.enter(clients.connections[index].socket, isLocal: listener == .unix, at: base.instant), index
+                admin.reserve.enter(
+                    clients.connections[index].socket, isLocal: listener == .unix, at: base.instant), index
             )
             if let surplus = admin.reserve.surplus { turnAway(surplus.index) }
         }
@@ -90,10 +91,11 @@ extension CoreState {
     mutating func reviewReserve() {
         for client in admin.reserve.clients where !clients.connections[client.index].isLeaving {
             let (index, user) = (client.index, clients.loggedInUser(of: client.index, base))
-            if !takesFreePlace(index) { follow(admin.reserve.review(client, as: user, at: base.instant), index) }
+            if !takesFreePlace(index) {
+                follow(admin.reserve.review(client, as: user, at: base.instant), index)
+            }
         }
     }
-
 
     /// Makes it an ordinary client if the node is no longer full.
     private mutating func takesFreePlace(_ index: ConnectionIndex) -> Bool {
@@ -180,7 +182,8 @@ extension CoreState {
 
     /// The client has been silent for longer than `timeout`. Commands that waited for it to read run before it is closed.
     mutating func closeForTimeout(_ index: ConnectionIndex) {
-        guard clients.connections[index].flags.contains(anyOf: [.throttled, .resuming]), !clients.connections[index].isLeaving
+        guard clients.connections[index].flags.contains(anyOf: [.throttled, .resuming]),
+            !clients.connections[index].isLeaving
         else {
             return requestClose(clients.connections[index].socket)
         }
@@ -188,16 +191,15 @@ extension CoreState {
         clients.stopReplying(index)
     }
 
-
     // MARK: Closing
-
 
     /// Everything said, nothing awaited: close those that were to go then.
     mutating func closeIfDone(_ index: ConnectionIndex) {
         let flags = clients.connections[index].flags
         guard !flags.isDisjoint(with: [.closingAfterReply, .peerClosed]) else { return }
         let isSent = clients.connections[index].reply.buffer.isEmpty && !flags.contains(.sending)
-        let isSilent = (isSent || clients.connections[index].dropsOutput) && clients.connections[index].order.isEmpty
+        let isSilent =
+            (isSent || clients.connections[index].dropsOutput) && clients.connections[index].order.isEmpty
         let isBusy = flags.contains(anyOf: .waiting) && !flags.contains(.closingAfterReply)
         if isSilent && !isBusy { requestClose(clients.connections[index].socket) }
     }
@@ -205,7 +207,9 @@ extension CoreState {
     /// Closes at the end of this turn, whatever is still to be said.
     @inline(never)
     package mutating func requestClose(_ socket: SocketID) {
-        guard clients.isCurrent(socket), !clients.connections[socket.index].flags.contains(.closing) else { return }
+        guard clients.isCurrent(socket), !clients.connections[socket.index].flags.contains(.closing) else {
+            return
+        }
         if clients.isPrimaryLink(socket.index) { return withReplication { $0.dropPrimaryLink(&$1) } }
         // All of a transaction, or nothing; but nobody hears of it any more.
         if clients.connections[socket.index].flags.contains(.executing) {
@@ -247,8 +251,6 @@ extension CoreState {
         own.memory.clientClosed()
     }
 
-
-
     /// The node stops: who is not in the middle of something goes, at the latest when the replies under way have left. A
     /// client that asks again with each of them would else never be idle; one that waits is not heard any more. Who is
     /// paused goes too: behind the last snapshot no write comes.
@@ -258,7 +260,9 @@ extension CoreState {
             // Replicas stay until they have the last write.
             if flags.contains(.replicaLink) { clients.uncount(index, base) }
             guard flags.isDisjoint(with: [.throttled, .closingAfterReply, .replicationLink]) else { continue }
-            guard !flags.contains(anyOf: [.blocked, .executing, .resuming]) || clients.connections[index].isPaused
+            guard
+                !flags.contains(anyOf: [.blocked, .executing, .resuming])
+                    || clients.connections[index].isPaused
             else {
                 clients.hearNoMore(index)
                 continue
@@ -266,11 +270,13 @@ extension CoreState {
             let isSilent =
                 clients.connections[index].order.isEmpty && clients.connections[index].reply.buffer.isEmpty
                 && !clients.connections[index].flags.contains(.sending)
-            if isSilent { requestClose(clients.connections[index].socket) } else { clients.closeAfterReply(index) }
+            if isSilent {
+                requestClose(clients.connections[index].socket)
+            } else {
+                clients.closeAfterReply(index)
+            }
         }
     }
-
-
 
     mutating func acceptFailed(errno code: Int32) {
         base.statistics.counters.acceptsFailed += 1
@@ -309,7 +315,6 @@ extension CoreState {
             clients.addToFlushList(index)
         }
     }
-
 
     /// The sent buffer goes to the pool.
     @inline(__always)

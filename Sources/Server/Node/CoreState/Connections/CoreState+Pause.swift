@@ -11,22 +11,18 @@ extension CoreState {
 
     /// For an admitted command that a pause treats as a write although it is none. Makes the client wait if so.
     mutating func mustPause(_ index: ConnectionIndex, _ command: CommandID, _ flags: CommandFlags) -> Bool {
-        pause.holds(flags) && clients.isPausable(index, command) && waitForEndOfPause(index, command) == .stopBefore
+        pause.holds(flags) && clients.isPausable(index, command)
+            && waitForEndOfPause(index, command) == .stopBefore
     }
 
     /// Writes wait, or need not wait any longer, for the disk.
     package mutating func followCongestion() {
-        let isCongested = base.node.persistence.coresCongested.load(ordering: .relaxed) > 0 || own.isAOFWriterBehind(base)
+        let isCongested =
+            base.node.persistence.coresCongested.load(ordering: .relaxed) > 0 || own.isAOFWriterBehind(base)
         guard isCongested != pause.isCongested else { return }
         pause.isCongested = isCongested
         if !isCongested { clients.letPausedGo() }
     }
-
-
-
-
-
-
 
     // MARK: A transaction that changes the node: see `NodeChange`
 
@@ -47,7 +43,9 @@ extension CoreState {
 
     /// Before the transaction's EXEC, which is dispatched again when all other clients wait.
     mutating func beginNodeChange(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress {
-        guard !base.node.admin.isChanging.exchange(true, ordering: .acquiring) else { return clients.postpone(index) }
+        guard !base.node.admin.isChanging.exchange(true, ordering: .acquiring) else {
+            return clients.postpone(index)
+        }
         block(index, for: .ownNodeChange)
         let client = clients.connections[index].socket
         stepAfterPendingWrites {

@@ -22,9 +22,6 @@ extension CoreState {
         clients.addToFlushList(index)
     }
 
-
-
-
     /// A reply of another core has come for the place `ticket` of a connection.
     @inline(__always)
     package mutating func fulfil(_ socket: SocketID, ticket: UInt32, with reply: RawSpan) {
@@ -67,7 +64,8 @@ extension CoreState {
     /// what is held back would begin to wait when they have come.
     @inline(__always)
     mutating func holdsBack(_ index: ConnectionIndex) -> Bool {
-        (!clients.connections[index].order.isEmpty || clients.connections[index].awaitsExec) && mayHoldBack(index)
+        (!clients.connections[index].order.isEmpty || clients.connections[index].awaitsExec)
+            && mayHoldBack(index)
     }
 
     @inline(never)
@@ -109,7 +107,8 @@ extension CoreState {
         let limit = base.tuning.outputLimit(of: clients.connections[index].flags)
         let isShared = clients.connections[index].flags.contains(.shared)
         guard isShared || (limit.hardBytes == 0 && limit.softBytes == 0) else { return }
-        let held = clients.connections[index].flags.contains(.hasWaitingReads) ? WaitingReads<Never>.heldBytesMax : 0
+        let held =
+            clients.connections[index].flags.contains(.hasWaitingReads) ? WaitingReads<Never>.heldBytesMax : 0
         let patience = Int(clients.connections[index].patience) << 10 + held
         if clients.connections[index].outputBytes >= OutputSize.throttled + patience { throttle(index) }
     }
@@ -162,7 +161,8 @@ extension CoreState {
             of: clients.connections[index].socket, ticket: clients.connections[index].order.headTicket,
             offset: clients.connections[index].reply.buffer.count, at: base.instant)
         {
-            clients.connections[index].fulfil(clients.connections[index].order.headTicket, with: miss.span.raw)
+            clients.connections[index].fulfil(
+                clients.connections[index].order.headTicket, with: miss.span.raw)
         }
     }
 

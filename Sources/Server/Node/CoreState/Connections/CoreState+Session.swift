@@ -8,7 +8,8 @@ extension CoreState {
     mutating func ping(_ index: ConnectionIndex, _ call: borrowing Call) {
         switch call.arguments.count {
         case 1...2
-        where clients.connections[index].flags.contains(.subscribed) && clients.connections[index].reply.version == .v2:
+        where clients.connections[index].flags.contains(.subscribed)
+            && clients.connections[index].reply.version == .v2:
             clients.connections[index].reply.array(2)
             clients.connections[index].reply.bulk("pong" as StaticString)
             clients.connections[index].reply.bulk(
@@ -16,7 +17,8 @@ extension CoreState {
         case 1: clients.connections[index].reply.pong()
         case 2: clients.connections[index].reply.bulk(call.arguments[1])
         default:
-            CommandTable.wrongArgumentCount(CommandTable.spec(of: .ping), reply: &clients.connections[index].reply)
+            CommandTable.wrongArgumentCount(
+                CommandTable.spec(of: .ping), reply: &clients.connections[index].reply)
         }
     }
 

@@ -13,7 +13,9 @@ extension CoreState {
         -> Int
     {
         // A script reads its replies, and a borrowed shard's pins would be ended on the wrong core.
-        if !clients.connections[index].flags.contains(.scriptClient), !lending.isHolding { own.shard.pins = [] }
+        if !clients.connections[index].flags.contains(.scriptClient), !lending.isHolding {
+            own.shard.pins = []
+        }
         if own.effects.isOn {
             executeLogged(index, call)
         } else {
@@ -21,19 +23,22 @@ extension CoreState {
         }
         guard let pins = own.shard.pins.take(), !pins.isEmpty else { return 0 }
         return attach(
-            pins.map { PinnedValue($0, from: base.id, since: start) }, to: index, since: start, isPlainGet: false)
+            pins.map { PinnedValue($0, from: base.id, since: start) }, to: index, since: start,
+            isPlainGet: false)
     }
 
     /// The reply since `start` ends with the frame of a value that this shard has pinned. Returns the bytes not copied.
-    @inline(never) mutating func attach(_ pin: ValuePin, to index: ConnectionIndex, since start: Int) -> Int
-    {
+    @inline(never) mutating func attach(_ pin: ValuePin, to index: ConnectionIndex, since start: Int) -> Int {
         let placed = PlacedPin(pin, frameEnd: clients.connections[index].reply.buffer.count)
-        return attach([PinnedValue(placed, from: base.id, since: start)], to: index, since: start, isPlainGet: true)
+        return attach(
+            [PinnedValue(placed, from: base.id, since: start)], to: index, since: start, isPlainGet: true)
     }
 
     /// The reply since `start` has the frames of values that this shard has pinned. Returns the bytes not copied.
     @discardableResult
-    mutating func attach(_ pinned: [PinnedValue], to index: ConnectionIndex, since start: Int, isPlainGet: Bool)
+    mutating func attach(
+        _ pinned: [PinnedValue], to index: ConnectionIndex, since start: Int, isPlainGet: Bool
+    )
         -> Int
     {
         let isNext = clients.connections[index].order.isEmpty
@@ -42,7 +47,8 @@ extension CoreState {
                 if isNext {
                     clients.connections[index].pins.add(pinned, at: start)
                 } else {
-                    clients.connections[index].pins.park(pinned, ticket: clients.connections[index].order.nextTicket)
+                    clients.connections[index].pins.park(
+                        pinned, ticket: clients.connections[index].order.nextTicket)
                 }
                 return pinned.byteCount
             }
@@ -64,7 +70,8 @@ extension CoreState {
             fulfil(socket, ticket: ticket, with: RawSpan())
             return own.endPins(of: pinned, &base)
         }
-        guard mayAttach(to: index, isSimple: isPlainGet && clients.connections[index].order.isNext(ticket)) else {
+        guard mayAttach(to: index, isSimple: isPlainGet && clients.connections[index].order.isNext(ticket))
+        else {
             var whole = ByteBuffer()
             pinned.fill(frames, into: &whole)
             fulfil(socket, ticket: ticket, with: whole.bytes)
@@ -115,7 +122,6 @@ extension CoreState {
         clients.bufferPool.takeBack(whole, bytesMax: base.tuning.pooledBytesMax)
         own.endPins(of: pinned, &base)
     }
-
 
     @inline(never) mutating func endPins(_ index: ConnectionIndex, isClosed: Bool) {
         own.endPins(of: clients.connections[index].pins.endSend(isClosed: isClosed), &base)

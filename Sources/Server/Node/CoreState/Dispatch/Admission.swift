@@ -37,7 +37,9 @@ extension CoreState {
         }
         for group in demand.groups {
             let room = makeRoom(for: bytes, in: .group(group), isCopy: demand.isCopy, marks: &marks)
-            if room == .none, demand.isImport, own.memory.groups.isNearItsMax(group, on: own.shard) { continue }
+            if room == .none, demand.isImport, own.memory.groups.isNearItsMax(group, on: own.shard) {
+                continue
+            }
             guard room == .made else { return room == .later ? .later() : .groupIsFull(group) }
         }
         var room = makeRoom(for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, marks: &marks)
@@ -46,7 +48,6 @@ extension CoreState {
         }
         return room == .made ? .admitted : room == .later ? .later() : .lacksMemory
     }
-
 
     /// The demand of work with these flags, which a passive region refuses if it writes.
     package func demand(_ flags: CommandFlags, pausesAs: CommandFlags? = nil) -> Demand {

@@ -39,12 +39,16 @@ extension CoreState {
             return refuse(index, name, with: "\(error)")
         }
         // Writes that no pause holds add to a snapshot's backlog too.
-        if snapshots.isWalking, profile.flags.contains(.write), !clients.isPausable(index, command) { weighHeld() }
+        if snapshots.isWalking, profile.flags.contains(.write), !clients.isPausable(index, command) {
+            weighHeld()
+        }
         // A transaction has been admitted as a whole.
         if clients.connections[index].flags.contains(.executing) { return nil }
-        if clients.connections[index].flags.contains(.followsRedirects), base.conditions.contains(.readOnlyReplica),
+        if clients.connections[index].flags.contains(.followsRedirects),
+            base.conditions.contains(.readOnlyReplica),
             let flags,
-            let error = admin.redirection(of: flags, readsHere: clients.connections[index].flags.contains(.readOnly))
+            let error = admin.redirection(
+                of: flags, readsHere: clients.connections[index].flags.contains(.readOnly))
         {
             return refuse(index, name, with: error)
         }
@@ -98,14 +102,14 @@ extension CoreState {
                 ?? report(.lacksMemory, to: index, command)
         // As in Redis, a lack of memory is named before a failed snapshot.
         case .refused
-        where demand.flags.contains(.denyOOM) && base.tuning.maxMemory > 0 && own.pressure(base).isOver && !own.mayEvict(mode)
+        where demand.flags.contains(.denyOOM) && base.tuning.maxMemory > 0 && own.pressure(base).isOver
+            && !own.mayEvict(mode)
             && base.conditions.obstacle(to: demand.flags) == .cannotPersist:
             admission = .refused("\(Refusal.outOfMemory)")
         default: break
         }
         return report(admission, to: index, command, as: name)
     }
-
 
     /// A command's demand, with the exceptions that its flags do not express.
     private func demand(
@@ -149,7 +153,9 @@ extension CoreState {
         if clients.connections[index].flags.contains(.replicaLink) {
             replication.noteSignOfLife(on: clients.connections[index].socket, at: base.instant)
         }
-        if clients.connections[index].flags.contains(anyOf: .silenced) { clients.connections[index].passSilence() }
+        if clients.connections[index].flags.contains(anyOf: .silenced) {
+            clients.connections[index].passSilence()
+        }
         return .goOn
     }
 

@@ -33,7 +33,9 @@ extension CoreState {
     }
 
     /// Runs commands of a plain stream like a client's pipeline.
-    package mutating func apply(_ commands: [Range<Int>], of input: borrowing ByteBuffer, _ index: ConnectionIndex) {
+    package mutating func apply(
+        _ commands: [Range<Int>], of input: borrowing ByteBuffer, _ index: ConnectionIndex
+    ) {
         for range in commands { clients.bufferInput(input.bytes.extracting(range), for: index) }
         clients.goOn(index)
     }
@@ -53,10 +55,12 @@ extension CoreState {
     package mutating func apply(_ phase: ApplyPhase, _ index: ConnectionIndex) {
         if phase.isAtomic, canApplyAsStep(phase) { return beginStep(for: phase, index) }
         // What cannot be executed at once, and everything behind it, runs like a client's pipeline.
-        var queuedDatabase = phase.isSerial || phase.isAtomic ? clients.connections[index].database.number : nil
+        var queuedDatabase =
+            phase.isSerial || phase.isAtomic ? clients.connections[index].database.number : nil
         for part in phase.parts {
-            var records = (phase.isAtomic ? Array(part.step.records) : phase.records(of: part, on: base.id.index))[
-                ...]
+            var records =
+                (phase.isAtomic ? Array(part.step.records) : phase.records(of: part, on: base.id.index))[
+                    ...]
             if queuedDatabase == nil, !execute(&records, of: part, index) {
                 queuedDatabase = clients.connections[index].database.number
             }

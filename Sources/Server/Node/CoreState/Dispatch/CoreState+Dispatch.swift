@@ -34,10 +34,12 @@ extension CoreState {
         }
         if profile.flags.contains(.write), !clients.connections[index].order.isEmpty { base.requestFence() }
         let call = Call(
-            command, arguments, hash: request.hash, database: clients.connections[index].database, now: base.now,
+            command, arguments, hash: request.hash, database: clients.connections[index].database,
+            now: base.now,
             lateMillis: base.clock.time.lateMillis,
             flags: base.tuning.callFlags, stringLengthMax: base.tuning.parserLimits.maxBulkLength,
-            databaseCount: base.tuning.databases, random: base.statistics.chance, maxMemory: base.tuning.maxMemory)
+            databaseCount: base.tuning.databases, random: base.statistics.chance,
+            maxMemory: base.tuning.maxMemory)
         return routeByKey(index, call, profile, knownOwner: servingCore)
     }
 
@@ -53,7 +55,8 @@ extension CoreState {
             record.command = .tagApply
             return execute(record, arguments)
         }
-        if base.tuning.hasStrictOrder || !clients.connections[index].order.isEmpty, !clients.keepsOrder(index, request, arguments, &base)
+        if base.tuning.hasStrictOrder || !clients.connections[index].order.isEmpty,
+            !clients.keepsOrder(index, request, arguments, &base)
         {
             return stopUntilAnswered(index)
         }
@@ -81,7 +84,8 @@ extension CoreState {
             return progress
         }
         let call = Call(
-            command, arguments, hash: request.hash, database: clients.connections[index].database, now: base.now,
+            command, arguments, hash: request.hash, database: clients.connections[index].database,
+            now: base.now,
             lateMillis: base.clock.time.lateMillis,
             flags: clients.connections[index].flags.isDisjoint(with: [
                 .noTouch, .executing, .primaryLink, .importSource,
@@ -205,7 +209,8 @@ extension CoreState {
     mutating func executeLogged(_ index: ConnectionIndex, _ call: borrowing Call) {
         let holder = call.flags.contains(.holdsKeys) ? own.beginCollecting(forTransactionOf: call, base) : nil
         let before = own.effects.count
-        Executor.execute(call, on: &own.shard, reply: &clients.connections[index].reply, effects: &own.effects)
+        Executor.execute(
+            call, on: &own.shard, reply: &clients.connections[index].reply, effects: &own.effects)
         if own.effects.count != before { noteWrite(index) }
         if let holder { own.endCollecting(for: holder, base) }
     }
@@ -229,7 +234,8 @@ extension CoreState {
     ) {
         if owner != base.id { base.statistics.counters.hops &+= 1 }
         let account = clients.replyAccount(index, base)
-        let asker = Asker.connection(clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
+        let asker = Asker.connection(
+            clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
         var request = HopRequest(call, of: asker, version: clients.connections[index].reply.version)
         (request.isTracked, request.needsMemory) = (caching.tracksHop, needsMemory(index, call))
         base.outbox.append(request, call, in: lane)
@@ -247,7 +253,8 @@ extension CoreState {
         // Its client's later writes go on, and whoever sees those must not find the old value in a copy.
         if !caching.copies.table.isEmpty { revokeCopies(writtenBy: call.command, call.arguments) }
         let account = clients.replyAccount(index, base)
-        let asker = Asker.connection(clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
+        let asker = Asker.connection(
+            clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
         let single = base.outbox.smallBatch(for: base.id)
         single.body.append(call, from: asker, version: clients.connections[index].reply.version)
         single.body.requests[0].needsMemory = needsMemory(index, call)
@@ -255,7 +262,6 @@ extension CoreState {
         own.setAside(single, hasKeys ? list : nil, &base)
         return .goOn
     }
-
 
     /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
     @inline(never)

@@ -15,7 +15,9 @@ extension CoreState {
         var progress = Progress.goOn
         var index = StatIndex(call.command)
         let waitingBefore = control.clientCount
-        switch CommandTable.resolve(call.arguments, of: call.command, reply: &clients.connections[connection].reply) {
+        switch CommandTable.resolve(
+            call.arguments, of: call.command, reply: &clients.connections[connection].reply)
+        {
         case .refused:
             clients.noteRefused(connection, call, &base)
             clients.noteError(connection, at: start, &base)
@@ -23,7 +25,8 @@ extension CoreState {
             return .goOn
         case .subcommand(_, .memoryUsage): return memoryUsage(connection, call)
         case .subcommand(_, .clusterFlushSlot)
-        where cluster.isOn && base.node.region == nil && !clients.connections[connection].flags.contains(.executing):
+        where cluster.isOn && base.node.region == nil
+            && !clients.connections[connection].flags.contains(.executing):
             return flushSlot(connection, call)
         case .subcommand(_, let subcommand):
             index = StatIndex(subcommand)

@@ -34,13 +34,14 @@ extension CoreState {
         return cluster.routes.table.redirection(of: request, present: present, missing: missing)
     }
 
-
     // MARK: Transactions
 
     /// WATCH begins only if its keys are here. One that leaves afterwards is noticed by EXEC.
     mutating func watch(_ index: ConnectionIndex, _ call: borrowing Call, checkedBy owner: CoreID) -> Progress
     {
-        let (copy, client, database) = (RequestCopy(call.arguments), clients.connections[index].socket, call.database)
+        let (copy, client, database) = (
+            RequestCopy(call.arguments), clients.connections[index].socket, call.database
+        )
         let flags: CallFlags = clients.connections[index].flags.contains(.corePort) ? .redirectsToCore : []
         let usesOtherPort = clients.usesOtherPort(index, base)
         return askAllCores(for: index, only: [owner]) { state -> [String] in
@@ -78,7 +79,9 @@ extension CoreState {
 
     /// On each core that holds keys of a transaction: whether it is redirected instead of executed.
     mutating func isRedirected(_ transaction: Transaction) -> Bool {
-        guard let check = transaction.routing.check, base.owner(of: Slot(UInt16(check.request.slot))) == base.id else {
+        guard let check = transaction.routing.check,
+            base.owner(of: Slot(UInt16(check.request.slot))) == base.id
+        else {
             return false
         }
         transaction.redirect = redirection(of: check.request, keys: check.keys)

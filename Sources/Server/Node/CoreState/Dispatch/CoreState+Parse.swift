@@ -34,8 +34,6 @@ extension CoreState {
         return outcome
     }
 
-
-
     /// Puts the inline request that was parsed last into the batch, which holds no other; its bytes are `form`.
     mutating func admitInline(_ index: ConnectionIndex, _ form: RawSpan, into batch: inout RequestBatch) {
         precondition(batch.requests.isEmpty, "an inline request shares a batch with requests of other bytes")

@@ -37,10 +37,7 @@ extension CoreState {
         if users.anonymousUser != nil { clients.connections[index].flags.insert(.authenticated) }
     }
 
-
-
     // MARK: Checking
-
 
     /// Answers a request that the connection's user may not make; nil if it may.
     mutating func refuseIfDenied(_ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments)
@@ -51,14 +48,17 @@ extension CoreState {
         guard flags.contains(.authenticated), let command, command != .ping || !flags.contains(.memcached)
         else { return nil }
         let user = clients.user(of: index, base)
-        guard let denial = user.check(command, arguments, database: clients.connections[index].database.number) else {
+        guard
+            let denial = user.check(command, arguments, database: clients.connections[index].database.number)
+        else {
             return nil
         }
         let subcommand = command.isContainer ? CommandTable.namedSubcommand(of: command, arguments) : nil
         let statIndex = subcommand.map { StatIndex($0) } ?? StatIndex(command)
         clients.connections[index].lastCommand = statIndex
         clients.recordDenial(
-            denial, user: user.name, context: clients.logContext(index), client: clientDescription(index), base)
+            denial, user: user.name, context: clients.logContext(index), client: clientDescription(index),
+            base)
         if flags.contains(.replicaLink) {
             // A reply would land in the replication stream.
             requestClose(clients.connections[index].socket)
@@ -75,11 +75,6 @@ extension CoreState {
         }
         return reject(index, statIndex) { $0.error(error) }
     }
-
-
-
-
-
 
     // MARK: Changes
 
@@ -124,7 +119,6 @@ extension CoreState {
             closeForAccess(index, afterReply: awaitsReply)
         }
     }
-
 
     private mutating func closeForAccess(_ index: ConnectionIndex, afterReply: Bool) {
         if afterReply {

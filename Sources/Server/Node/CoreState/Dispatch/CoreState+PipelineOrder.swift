@@ -2,7 +2,6 @@ import Commands
 import Hooks
 import Wire
 
-
 // A connection's own order: which of its requests depend on those in flight (`Dependencies`).
 extension CoreState {
     /// Makes a request wait, or sends it behind those that it depends on. Nil if it depends on none.
@@ -40,12 +39,15 @@ extension CoreState {
                 // The profile of a connection's command has no keys. A watch of this core's key begins at once.
                 var keys: [LockKey] = []
                 for key in 1..<call.arguments.count {
-                    if flags.contains(.inWave), base.owner(of: call.arguments[key]) == base.id { return .wait }
+                    if flags.contains(.inWave), base.owner(of: call.arguments[key]) == base.id {
+                        return .wait
+                    }
                     keys.append(LockKey(hash: own.shard.hash(call.arguments[key]).rawValue))
                 }
                 return clients.verdict(on: keys, of: index, base) == .now ? .now : .wait
             case _ where call.command.onlyReports(call.arguments):
-                return !clients.connections[index].order.isEmpty && clients.mayReportInPipeline(index, base) ? .now : .wait
+                return !clients.connections[index].order.isEmpty && clients.mayReportInPipeline(index, base)
+                    ? .now : .wait
             // Which keys a script can reach is known once it has been found (`beginScript`).
             default: return call.command.runsScript ? .now : .wait
             }
@@ -59,9 +61,9 @@ extension CoreState {
         if flags.isSuperset(of: [.inWave, .tracking]), profile.flags.contains(.readonly), !caching.tracksHop {
             return .wait
         }
-        return flags.contains(.hasDependencies) ? withKeys(of: call) { $0.clients.verdict(on: $1, of: index, $0.base) } : .now
+        return flags.contains(.hasDependencies)
+            ? withKeys(of: call) { $0.clients.verdict(on: $1, of: index, $0.base) } : .now
     }
-
 
     /// Whether a request can travel behind steps, whoever owns its keys.
     private func canFollow(
@@ -92,15 +94,14 @@ extension CoreState {
         return body(&self, isListed ? keys : nil)
     }
 
-
-
-
     /// Replies have come, or the connection is closed.
     @inline(never)
     mutating func settleDependencies(_ index: ConnectionIndex, isClosed: Bool = false) {
         if clients.connections[index].order.isEmpty { clients.connections[index].flags.remove(.awaitsWatch) }
         guard clients.connections[index].flags.contains(.hasDependencies) else { return }
-        let (number, head) = (clients.connections[index].dependencies, clients.connections[index].order.headTicket)
+        let (number, head) = (
+            clients.connections[index].dependencies, clients.connections[index].order.headTicket
+        )
         let messages = clients.dependencies[number].takeMessages(before: isClosed ? nil : head)
         if !messages.isEmpty {
             own.publishEffects(base)

@@ -39,7 +39,8 @@ extension CoreState {
 
     private func way(of call: borrowing Call, _ profile: CommandProfile, _ index: ConnectionIndex) -> Way {
         if mayBlock(call, profile) { return .attempt }
-        if base.coreCount == 1, own.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0 {
+        if base.coreCount == 1, own.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
+        {
             return .ownShard
         }
         guard !profile.isForEveryShard else {
@@ -55,7 +56,6 @@ extension CoreState {
         case let division: .acrossCores(division)
         }
     }
-
 
     /// Sends a command on in a wave or a step: because its keys have several owners, or because of what it depends on.
     mutating func cross(
@@ -86,7 +86,8 @@ extension CoreState {
     ) -> Bool {
         if profile.readsByShard { return base.coreCount > 1 && !hasShards(index, for: call, profile) }
         return division == .byKey && !call.flags.contains(.holdsKeys)
-            && own.mayDivideWrite(of: call.arguments.bytes.byteCount, storesValues: call.command == .mset, base)
+            && own.mayDivideWrite(
+                of: call.arguments.bytes.byteCount, storesValues: call.command == .mset, base)
     }
 
     /// Fills `ordering.split`.

@@ -48,7 +48,8 @@ extension CoreState {
             return nil
         }
         let slot = known ?? Slot.of(key: arguments[1])
-        return !isServed(slot, connection, profile) ? nil : base.coreCount == 1 ? base.id : base.owner(of: slot)
+        return !isServed(slot, connection, profile)
+            ? nil : base.coreCount == 1 ? base.id : base.owner(of: slot)
     }
 
     @inline(__always)
@@ -57,14 +58,16 @@ extension CoreState {
         if cluster.servedWords[word] & bit != 0 {
             return base.instant.nanoseconds < cluster.routes.leaseEnd.nanoseconds
         }
-        return cluster.readableWords[word] & bit != 0 && clients.connections[connection].flags.contains(.readOnly)
+        return cluster.readableWords[word] & bit != 0
+            && clients.connections[connection].flags.contains(.readOnly)
             && !profile.flags.contains(.write)
     }
 
     /// Other refusals come first, and what has been admitted as a whole, or comes from the primary, is not checked again.
     private func isExempt(_ connection: ConnectionIndex) -> Bool {
         clients.connections[connection].flags.intersection([.authenticated, .executing]) != .authenticated
-            || clients.isPrimaryLink(connection) || clients.connections[connection].id == cluster.routes.importClient
+            || clients.isPrimaryLink(connection)
+            || clients.connections[connection].id == cluster.routes.importClient
     }
 
     /// WATCH, MEMORY USAGE and shard channels have slots, although they begin on the connection's core.
@@ -160,7 +163,11 @@ extension CoreState {
 
     /// Nil if the request has to wait. An expired lease ends with core 0's next turn, which decides whether the node still serves.
     mutating func verdict(on request: RoutingTable.Request) -> RoutingTable.Verdict? {
-        if base.instant >= cluster.routes.leaseEnd { refreshRoutes() } else { refreshRoutes(for: request.slot) }
+        if base.instant >= cluster.routes.leaseEnd {
+            refreshRoutes()
+        } else {
+            refreshRoutes(for: request.slot)
+        }
         let verdict = cluster.routes.table.verdict(on: request)
         if case .refuse = verdict { return verdict }
         return base.instant >= cluster.routes.leaseEnd || cluster.routes.waiting.contains(request.slot)
@@ -172,7 +179,6 @@ extension CoreState {
     {
         reject(connection, StatIndex(command)) { $0.error(error) }
     }
-
 
     // MARK: Execution
 
@@ -212,7 +218,9 @@ extension CoreState {
         let profile = base.commands.profile(of: call.command)
         if mayBlock(call, profile) { return attempt(connection, checked, profile, checkedOwner: owner) }
         _ = hop(connection, checked, to: owner)
-        if clients.usesOtherPort(connection, base) { base.outbox.changeLast(in: .init(owner)) { $0.usesOtherPort = true } }
+        if clients.usesOtherPort(connection, base) {
+            base.outbox.changeLast(in: .init(owner)) { $0.usesOtherPort = true }
+        }
         _ = stopUntilAnswered(connection)
         return .stopAfter
     }

@@ -12,8 +12,11 @@ extension CoreState {
     mutating func beginScan(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
-        let isBehindScans = clients.connections[index].flags.contains(.hasDependencies) && clients.mayAwaitMore(index, base)
-        guard clients.connections[index].order.isEmpty || isBehindScans else { return stopUntilAnswered(index) }
+        let isBehindScans =
+            clients.connections[index].flags.contains(.hasDependencies) && clients.mayAwaitMore(index, base)
+        guard clients.connections[index].order.isEmpty || isBehindScans else {
+            return stopUntilAnswered(index)
+        }
         clients.connections[index].lastCommand = StatIndex(call.command)
         if profile.route.merge == .cursor { scan(index, call) } else { draw(index, call) }
         return .goOn
@@ -38,7 +41,6 @@ extension CoreState {
         base.outbox.chargeLast(in: .init(CoreID(rawValue: shardIndex)), to: account)
     }
 
-
     private mutating func scanner(_ index: ConnectionIndex, _ shard: UInt16) -> Asker {
         .scanning(
             clients.connections[index].socket, ticket: clients.awaitScan(index), shard: shard, goesOn: false,
@@ -61,7 +63,8 @@ extension CoreState {
         found.count += keys.parts
         let arguments = body.arguments(of: body.requests[index])
         let next = nodeCursor(after: value, on: shard)
-        if value == 0, next != 0, found.count < ScanRequest(arguments)?.count ?? 0, clients.isCurrent(socket) {
+        if value == 0, next != 0, found.count < ScanRequest(arguments)?.count ?? 0, clients.isCurrent(socket)
+        {
             found.keys =
                 found.keys.isEmpty
                 ? reply.from(keys.end).copied() : found.keys + reply.from(keys.end).copied()
@@ -109,7 +112,8 @@ extension CoreState {
     ) {
         // A transaction that holds all keys sees no other's renames.
         let rounds = request.flags.contains(.holdsKeys) ? 1 : 2
-        guard Int(empty) + 1 < rounds * base.coreCount, case .element(let key) = ReplyElement.read(reply, at: 0),
+        guard Int(empty) + 1 < rounds * base.coreCount,
+            case .element(let key) = ReplyElement.read(reply, at: 0),
             key.isNull
         else {
             return fulfil(socket, ticket: ticket, with: reply)

@@ -44,7 +44,9 @@ extension CoreState {
     /// Nil if an owner keeps its shard.
     private mutating func enterExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress?
     {
-        guard base.coreCount > 1, base.mayLendShard, tracker(of: index)?.isKnownToAllCores != false else { return nil }
+        guard base.coreCount > 1, base.mayLendShard, tracker(of: index)?.isKnownToAllCores != false else {
+            return nil
+        }
         guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         guard let held = joinExclusiveStep(index, needing: shards)?.shards else {
             return awaitExclusiveStep(index, needing: shards)
@@ -126,7 +128,9 @@ extension CoreState {
                 return nil
             }
             let hold = HeldLocks(held.shards, for: transaction)
-            (hold.step, hold.time, clients.connections[index].heldLocks) = (held.step, base.clock.time(at: held.time.now), hold)
+            (hold.step, hold.time, clients.connections[index].heldLocks) = (
+                held.step, base.clock.time(at: held.time.now), hold
+            )
         }
         _ = base.statistics.noteCall(StatIndex(.exec), tracksLatency: base.tuning.tracksLatency)
         let start = clients.beginReply(index)
@@ -139,7 +143,9 @@ extension CoreState {
 
     private mutating func beginExclusiveStep() {
         let step = holdShards(for: nil, on: base.id, shards: exclusive.wanted ?? .all)
-        (exclusive.stage, exclusive.beganAt, scripting.stepHolder) = (.locking, base.instant, step.work.heldLocks)
+        (exclusive.stage, exclusive.beganAt, scripting.stepHolder) = (
+            .locking, base.instant, step.work.heldLocks
+        )
         exclusive.lateSenders.removeAll()
         launch(step)
     }

@@ -117,7 +117,9 @@ extension CoreState {
     /// Whether a command is a script's or the active client's, and the shards of all its keys are here.
     func hasShards(_ index: ConnectionIndex, for call: borrowing Call, _ profile: CommandProfile) -> Bool {
         guard lending.isHolding, usesLoans(index) else { return false }
-        if call.command.readsUndeclaredKeys(call.arguments) { return lending.loans.count == base.coreCount - 1 }
+        if call.command.readsUndeclaredKeys(call.arguments) {
+            return lending.loans.count == base.coreCount - 1
+        }
         return call.usesOnlyItsKeys(profile)
             && call.keyIndices.allSatisfy {
                 let owner = base.owner(of: call.arguments[$0])
@@ -149,13 +151,14 @@ extension CoreState {
 
     // MARK: An owner
 
-
     /// Whether nothing on this core suffers if the shard stays locked for `absenceMillis`.
     var canSpareShard: Bool {
-        lending.absenceMillis > 0 && !own.locks.hasWaitingAtGate && clients.postponed.isEmpty && base.mayLendShard
+        lending.absenceMillis > 0 && !own.locks.hasWaitingAtGate && clients.postponed.isEmpty
+            && base.mayLendShard
             && base.conditions.isEmpty && !snapshots.isWalking && !base.active.contains(.migration)
             && !base.background.isBehind && !own.shard.isDue(at: base.now) && base.slice.standstillMicros == 0
-            && !own.keyGroups.isScanning && !own.memory.hasGroupWork && !(base.tuning.maxMemory > 0 && own.pressure(base).isEvicting)
+            && !own.keyGroups.isScanning && !own.memory.hasGroupWork
+            && !(base.tuning.maxMemory > 0 && own.pressure(base).isEvicting)
             && !base.node.isStopping.load(ordering: .relaxed)
     }
 

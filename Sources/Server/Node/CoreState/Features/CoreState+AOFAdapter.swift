@@ -5,18 +5,13 @@ extension CoreState {
 
     /// On the first core: whether the other cores know all that they need to write the AOF.
     var mayShareAOF: Bool {
-        own.feedsAOF && !base.isStopping && !base.conditions.contains(.loading) && replication.hasSteadyPosition
+        own.feedsAOF && !base.isStopping && !base.conditions.contains(.loading)
+            && replication.hasSteadyPosition
     }
 
     /// Whether this core owns an AOF. Every turn asks, so it is one test of a stored field.
     @inline(__always)
     var writesAOF: Bool { if case .off = aof.writer.standing { false } else { true } }
-
-
-
-
-
-
 
     // MARK: The journal
 
@@ -37,7 +32,8 @@ extension CoreState {
         if !isLoading { replication.isPositionDue = false }
         let position = isLoading ? nil : replication.positionToSave(at: tip.offset)
         aof.readJournal(
-            upTo: tip.position, position: position, keyCountAtStop: isLast ? publishedKeyCount : nil, at: base.now)
+            upTo: tip.position, position: position, keyCountAtStop: isLast ? publishedKeyCount : nil,
+            at: base.now)
     }
 
     package mutating func closeAOFCursor(isLast: Bool) {
@@ -52,16 +48,7 @@ extension CoreState {
         controlPlane.performAOFActions(on: &self)
     }
 
-
-
-
-
-
-
-
-
     // MARK: WAITAOF
-
 
     /// False if the client is not in WAITAOF.
     mutating func cutAOFWaitShort(of client: ClientID) -> Bool {
@@ -69,7 +56,6 @@ extension CoreState {
         controlPlane.performAOFActions(on: &self)
         return true
     }
-
 
     // MARK: The node's start
 
@@ -86,7 +72,9 @@ extension CoreState {
     mutating func beginStart() {
         let loadJob = base.node.persistence.load.withLock { $0 }
         if let loadJob { beginLoading(loadJob) }
-        if !aof.beginStart(), loadJob?.mayResumeStream(on: base.node.disk) == true { own.shard.isReplaying = true }
+        if !aof.beginStart(), loadJob?.mayResumeStream(on: base.node.disk) == true {
+            own.shard.isReplaying = true
+        }
         controlPlane.performAOFActions(on: &self)
         if base.id == .first, loadJob == nil { continueStart() }
     }

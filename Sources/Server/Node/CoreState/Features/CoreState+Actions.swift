@@ -39,7 +39,6 @@ extension CoreState {
     /// In each turn while a thread has work of this core; the core looks once a millisecond.
     mutating func endDiskWaits() { for sequel in diskWaits.takeEnded() { sequel.run(&self) } }
 
-
     private mutating func begin<Message>(
         _ step: AllShardsAction<Message>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
     ) {

@@ -16,10 +16,6 @@ extension CoreState {
         }
     }
 
-
-
-
-
     // MARK: MEMORY
 
     /// MEMORY USAGE key [SAMPLES count]: a data command, but for its name and where its key stands.
@@ -32,9 +28,7 @@ extension CoreState {
         return route(index, keyed, to: owner)
     }
 
-
     // MARK: DEBUG
-
 
     /// Blocks the core's thread for DEBUG SLEEP.
     package mutating func standStill() {

@@ -40,7 +40,8 @@ extension CoreState {
         if base.instant >= caching.windowEnd {
             tuneCaching()
             caching.closeWindow(
-                on: &own.shard, at: base.moment, hasSubscribers: base.node.subscriptions.listeningCoreCount > 0)
+                on: &own.shard, at: base.moment,
+                hasSubscribers: base.node.subscriptions.listeningCoreCount > 0)
             performCachingActions()
         }
         for name in caching.takeDueLeases(of: &own.shard, at: base.instant, isStopping: base.isStopping) {
@@ -58,7 +59,8 @@ extension CoreState {
 
     package mutating func tuneCaching() {
         own.shard.observation.leases.refusal = regions.writeRefusal
-        caching.apply(base.tuning.caching, maxMemory: replication.configuredMaxMemory, on: &own.shard, at: base.now)
+        caching.apply(
+            base.tuning.caching, maxMemory: replication.configuredMaxMemory, on: &own.shard, at: base.now)
     }
 
     /// The connection is closed or reset.
@@ -78,7 +80,9 @@ extension CoreState {
         while !caching.actions.isEmpty, let action = caching.actions.next() {
             switch perform(action, deliver: { $0.receiveCaching($1) }) {
             case .sendFirst(let message, let core):
-                let call = ControlCall(origin: base.id, question: 0, core: core) { $0.receiveCaching(message) }
+                let call = ControlCall(origin: base.id, question: 0, core: core) {
+                    $0.receiveCaching(message)
+                }
                 base.outbox.postFirst(.control(call), to: core)
                 base.office.needsFence = true
             case .invalidate(let notices):
@@ -156,7 +160,8 @@ extension CoreState {
             return nil
         }
         guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
-        if owner != base.id, !caching.copies.table.isEmpty, !clients.connections[index].flags.contains(.asking),
+        if owner != base.id, !caching.copies.table.isEmpty,
+            !clients.connections[index].flags.contains(.asking),
             !cluster.isOn || cluster.target == .core(owner),
             let served = consultCopies(index, call, owner: owner)
         {
@@ -175,7 +180,8 @@ extension CoreState {
 
     /// A client's current command as a batch of its own.
     private mutating func singleBatch(_ call: borrowing Call, of index: ConnectionIndex) -> HopBatch {
-        let asker = Asker.connection(clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
+        let asker = Asker.connection(
+            clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
         return singleBatch(call, from: asker, version: clients.connections[index].reply.version, of: index)
     }
 
@@ -208,7 +214,9 @@ extension CoreState {
         for waiter in waiters {
             let batch = waiter.batch
             retry = retry ?? nextAttempt(of: batch.body)
-            if caching.park(waiter, for: name, until: retry, at: base.instant, isStopping: base.isStopping) { continue }
+            if caching.park(waiter, for: name, until: retry, at: base.instant, isStopping: base.isStopping) {
+                continue
+            }
             let keys = [Locks.Key(hash: batch.body.requests[0].hash.rawValue)]
             batch.mark = base.expiryPins.mark
             if own.locks.areLocked(keys) {
@@ -240,7 +248,9 @@ extension CoreState {
     )
         -> Progress
     {
-        let (flags, isHere) = (clients.connections[index].flags, base.owner(of: plain.arguments[1]) == base.id)
+        let (flags, isHere) = (
+            clients.connections[index].flags, base.owner(of: plain.arguments[1]) == base.id
+        )
         chooseExpiryView(for: plain.flags)
         // A waiting read would hold up a transaction, the replication stream, pushes or a proxy's other clients.
         guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
@@ -284,7 +294,9 @@ extension CoreState {
         for name in Stampede.keys(ofMultiRead: call.command, call.arguments) ?? [] {
             let key = name.span.raw
             var isProtected = caching.stampedePrefixes.contains(key)
-            if isProtected, flags.contains(.restricted) { isProtected = clients.user(of: index, base).mayFill(key) }
+            if isProtected, flags.contains(.restricted) {
+                isProtected = clients.user(of: index, base).mayFill(key)
+            }
             places.append(isProtected ? (name, own.shard.hash(key), base.owner(of: key)) : nil)
         }
         let (client, version) = (clients.connections[index].socket, clients.connections[index].reply.version)
@@ -298,12 +310,13 @@ extension CoreState {
 
     // MARK: Hot keys
 
-
     /// Only to subscribers of the channel itself: those of a pattern such as `*` have not asked for key names.
     private mutating func announce(_ news: [HotKey]) {
         let subscribers = pubsub.subscriptions.clients(of: HotKey.channel, .channel)
         for hot in news where !subscribers.isEmpty {
-            let allowed = subscribers.filter { clients.visibility(to: clients.connections[$0].socket, base).reveals(hot) }
+            let allowed = subscribers.filter {
+                clients.visibility(to: clients.connections[$0].socket, base).reveals(hot)
+            }
             _ = deliver(
                 Publication(channel: HotKey.channel, payload: hot.announcement), matching: nil, to: allowed)
         }
@@ -320,7 +333,8 @@ extension CoreState {
             caching.copies.noteForwarded(by: index.offset, to: owner, isAlone: isAlone)
             return nil
         }
-        let needsOwner = clients.connections[index].flags.contains(.tracking) || call.flags.contains(.checksKeys)
+        let needsOwner =
+            clients.connections[index].flags.contains(.tracking) || call.flags.contains(.checksKeys)
         switch caching.copies.consult(
             call, of: index.offset, owner: owner, isAlone: isAlone, needsOwner: needsOwner)
         {
@@ -343,14 +357,18 @@ extension CoreState {
     /// Before a command that may involve several cores is routed.
     @inline(never)
     mutating func prepareCopies(_ index: ConnectionIndex, forSpread call: borrowing Call) {
-        caching.copies.noteForwarded(by: index.offset, to: nil, isAlone: clients.connections[index].order.isEmpty)
+        caching.copies.noteForwarded(
+            by: index.offset, to: nil, isAlone: clients.connections[index].order.isEmpty)
         revokeCopies(writtenBy: call.command, call.arguments)
     }
 
     @inline(never)
     mutating func prepareCopiesForExec(_ index: ConnectionIndex) {
-        caching.copies.noteForwarded(by: index.offset, to: nil, isAlone: clients.connections[index].order.isEmpty)
-        if let queued = clients.connections[index].transaction?.commands { revokeCopies(writtenBy: queued.body) }
+        caching.copies.noteForwarded(
+            by: index.offset, to: nil, isAlone: clients.connections[index].order.isEmpty)
+        if let queued = clients.connections[index].transaction?.commands {
+            revokeCopies(writtenBy: queued.body)
+        }
     }
 
     /// Before a script is sent to the one core that runs it.
@@ -358,7 +376,8 @@ extension CoreState {
     mutating func prepareCopies(
         _ index: ConnectionIndex, forScript request: ScriptRequest, _ arguments: Arguments, on core: CoreID
     ) {
-        caching.copies.noteForwarded(by: index.offset, to: core, isAlone: clients.connections[index].order.isEmpty)
+        caching.copies.noteForwarded(
+            by: index.offset, to: core, isAlone: clients.connections[index].order.isEmpty)
         // A script that takes all shards stops its connection until it has run.
         guard !request.isReadOnly, !request.isExclusive else { return }
         let keys = request.script.reach == .declared ? request.keyCount : nil

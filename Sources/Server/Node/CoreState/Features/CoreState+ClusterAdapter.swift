@@ -16,8 +16,6 @@ extension CoreState {
         if cluster.runsBus { replication.refusesSync = true }
     }
 
-
-
     mutating func acceptBusLink(_ socket: SocketID, descriptor: Int32) {
         let link = links.adopt(socket, descriptor: descriptor)
         cluster.accept(link, isProtected: admitsLoopbackOnly, clusterInputs, links: &links)
@@ -37,13 +35,7 @@ extension CoreState {
         controlPlane.performClusterActions(on: &self)
     }
 
-
     // MARK: Commands
-
-
-
-
-
 
     /// Comes before admission, so that a replica takes the command too. Nil if it runs on this node's shards.
     mutating func routeTags(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments)
@@ -56,8 +48,10 @@ extension CoreState {
         case .refuse(let error): return reject(index, StatIndex(command)) { $0.error(error) }
         case .everywhere(let invalidation):
             guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
-            cluster.spread(invalidation, for: awaitClusterReply(index), clientAt: clients.tcpDescriptor(index))
-            let call = Call(command, arguments, hash: .none, database: clients.connections[index].database, now: base.now)
+            cluster.spread(
+                invalidation, for: awaitClusterReply(index), clientAt: clients.tcpDescriptor(index))
+            let call = Call(
+                command, arguments, hash: .none, database: clients.connections[index].database, now: base.now)
             nameWaitingCommand(StatIndex(command), call)
             clients.connections[index].lastCommand = StatIndex(command)
             if !monitors.isEmpty { showMonitors(index, command, arguments) }
@@ -65,10 +59,6 @@ extension CoreState {
             return .stopAfter
         }
     }
-
-
-
-
 
     /// The connection's other requests wait until the first core answers. The command is counted then.
     package mutating func awaitClusterReply(_ index: ConnectionIndex, isReport: Bool = false)
@@ -87,7 +77,9 @@ extension CoreState {
         let progress = replication.progress(at: base.instant)
         inputs.isServing = base.node.isServing.load(ordering: .acquiring)
         inputs.isStopping = base.isStopping || pause.isForGood
-        if base.isStopping, base.node.persistence.hasSavedForStop.load(ordering: .relaxed) || aof.keepsAllWrites {
+        if base.isStopping,
+            base.node.persistence.hasSavedForStop.load(ordering: .relaxed) || aof.keepsAllWrites
+        {
             let lastWrite = base.node.cores.reduce(1) { max($0, $1.lastWriteOffset.load(ordering: .relaxed)) }
             let hasUnsentData = !replication.hasHistory && (publishedKeyCount > 0 || base.node.changes > 0)
             inputs.savedOffset =

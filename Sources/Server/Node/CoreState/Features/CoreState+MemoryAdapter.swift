@@ -5,18 +5,11 @@ import Reactor
 extension CoreState {
     mutating func runMemoryFeature() {
         let pace = own.evictFromGroups(mode, base)
-        if pace != nil, own.pressure(base).isEvicting, own.memory.needsClientCount(at: base.instant) { countClientBytes() }
+        if pace != nil, own.pressure(base).isEvicting, own.memory.needsClientCount(at: base.instant) {
+            countClientBytes()
+        }
         own.evictAndCompact(at: pace, &base)
     }
-
-
-
-
-
-
-
-
-
 
     /// Makes room before a connection dispatches a write of so many bytes: reclaims what has expired, compresses, evicts, and only then
     /// refuses. A client's write evicts rather than wait for compression.
@@ -42,8 +35,6 @@ extension CoreState {
         if scope == .all, own.memory.needsClientCount(at: base.instant) { countClientBytes() }
         return own.evictForWrite(of: bytes, in: scope, marks: &marks, hasMoreExpired: hasMoreExpired, &base)
     }
-
-
 
     /// On the owner, right before a write runs: whether a limit lets it. It never waits, and evicts nothing for a plain write.
     @inline(never)

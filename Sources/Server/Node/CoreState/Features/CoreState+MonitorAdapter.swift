@@ -13,7 +13,8 @@ extension CoreState {
     /// Shows a client's command that has been executed, or is under way on other cores.
     mutating func showMonitors(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments) {
         // EXEC is shown after the commands that it executes.
-        guard MonitorState.shows(arguments), clients.connections[index].heldLocks?.step == nil || command != .exec
+        guard MonitorState.shows(arguments),
+            clients.connections[index].heldLocks?.step == nil || command != .exec
         else { return }
         let address = clients.monitorAddress(index)
         showMonitors(command, arguments, in: clients.connections[index].database, from: address)
@@ -33,7 +34,6 @@ extension CoreState {
         let request = RequestCopy(bytes: Array("EXEC".utf8), ranges: [ArgumentRange(offset: 0, length: 4)])
         showMonitors(index, .exec, request.arguments)
     }
-
 
     mutating func mailMonitorLines() {
         monitors.beforeFlush()

@@ -47,7 +47,8 @@ extension CoreState {
         let flags = clients.connections[index].flags
         guard flags.isSubset(of: .portable), clients.connections[index].order.isEmpty,
             clients.connections[index].queryBuffer.isEmpty,
-            clients.connections[index].queuedBytes == 0, clients.connections[index].transaction == nil, base.conditions.isEmpty,
+            clients.connections[index].queuedBytes == 0, clients.connections[index].transaction == nil,
+            base.conditions.isEmpty,
             !base.isStopping
         else { return nil }
         let core = placement.destination(of: index.offset, isEnabled: base.tuning.migratesConnections)

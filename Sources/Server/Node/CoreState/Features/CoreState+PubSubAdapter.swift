@@ -8,9 +8,6 @@ import Wire
 extension CoreState {
     // MARK: Subscribing
 
-
-
-
     /// The connection is closed or reset.
     package mutating func endSubscriptions(of index: ConnectionIndex) {
         if clients.connections[index].flags.remove(.subscribed) != nil { pubsub.endSubscriptions(of: index) }
@@ -26,13 +23,13 @@ extension CoreState {
     )
         -> Progress?
     {
-        guard clients.connections[index].reply.version == .v2, !clients.connections[index].flags.contains(.executing),
+        guard clients.connections[index].reply.version == .v2,
+            !clients.connections[index].flags.contains(.executing),
             let command, base.commands.profile(of: command).accepts(argumentCount: arguments.count),
             let refusal = CorePubSub.refusalWhileSubscribed(of: command)
         else { return nil }
         return reject(index, StatIndex(command)) { $0.error(refusal) }
     }
-
 
     // MARK: Publishing
 
@@ -41,8 +38,10 @@ extension CoreState {
     mutating func publishMessage(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let socket = clients.connections[index].socket
         if !clients.connections[index].order.isEmpty {
-            let followsOnlyMessages = clients.connections[index].order.count == pubsub.unansweredCount(of: socket)
-            guard followsOnlyMessages || own.mayOvertakeReplies(call), clients.mayAwaitMore(index, base) else {
+            let followsOnlyMessages =
+                clients.connections[index].order.count == pubsub.unansweredCount(of: socket)
+            guard followsOnlyMessages || own.mayOvertakeReplies(call), clients.mayAwaitMore(index, base)
+            else {
                 return stopUntilAnswered(index)
             }
             if !followsOnlyMessages { base.requestFence() }
@@ -87,8 +86,6 @@ extension CoreState {
         return .goOn
     }
 
-
-
     /// A PUBLISH or SPUBLISH of the primary, behind the writes that have come with it.
     mutating func publishReplayed(_ arguments: Arguments, isSharded: Bool) {
         if !own.shard.events.isEmpty { publishKeyEvents() }
@@ -104,7 +101,8 @@ extension CoreState {
     }
 
     private mutating func publishKeyEvents() {
-        let notifications = pubsub.takeNotifications(from: &own.shard, isLoading: base.conditions.contains(.loading))
+        let notifications = pubsub.takeNotifications(
+            from: &own.shard, isLoading: base.conditions.contains(.loading))
         for message in notifications { broadcast(message) }
     }
 
@@ -161,7 +159,9 @@ extension CoreState {
         return receivers
     }
 
-    mutating func deliver(_ message: Publication, matching pattern: [UInt8]?, to subscribers: [ConnectionIndex])
+    mutating func deliver(
+        _ message: Publication, matching pattern: [UInt8]?, to subscribers: [ConnectionIndex]
+    )
         -> Int
     {
         guard !subscribers.isEmpty else { return 0 }
@@ -169,7 +169,8 @@ extension CoreState {
         var receivers = 0
         // A cluster client takes each core port for a node, and subscribes on all of them.
         let isForeign =
-            !base.node.corePorts.isEmpty && message.eventKey.map { base.owner(of: $0.span.raw) != base.id } == true
+            !base.node.corePorts.isEmpty
+            && message.eventKey.map { base.owner(of: $0.span.raw) != base.id } == true
         for index in subscribers where !clients.connections[index].isLeaving {
             if isForeign, clients.connections[index].flags.contains(.corePort) { continue }
             sendFrame(frame.buffer.bytes, to: index)
@@ -183,7 +184,8 @@ extension CoreState {
     /// the command that caused it.
     mutating func sendFrame(_ frame: RawSpan, to index: ConnectionIndex) {
         let mark = clients.connections[index].reply.version == .v2 ? UInt8(ascii: "*") : UInt8(ascii: ">")
-        guard !clients.connections[index].flags.contains(.executing), pubsub.caller != index, !isBeingServed(index)
+        guard !clients.connections[index].flags.contains(.executing), pubsub.caller != index,
+            !isBeingServed(index)
         else {
             return pubsub.deferredFrames[index, default: []] += [mark] + frame.copied()
         }
@@ -223,7 +225,8 @@ extension CoreState {
             case .deliver(let batch, let messages):
                 let receivers = messages.map { deliver($0) }
                 pubsub.acknowledge(batch, receivers: receivers)
-            case .awaitBus(let number): base.tell(.first) { [id = base.id] in $0.acknowledgeMessages(batch: number, of: id) }
+            case .awaitBus(let number):
+                base.tell(.first) { [id = base.id] in $0.acknowledgeMessages(batch: number, of: id) }
             case .answer(let publishers, let receivers):
                 var reply = ReplyWriter(version: .v2)
                 for case (let publisher?, let count) in zip(publishers, receivers) {

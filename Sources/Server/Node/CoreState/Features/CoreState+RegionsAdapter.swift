@@ -12,19 +12,17 @@ extension Connection.Flags {
 extension CoreState {
     var isRegionsInUse: Bool { regions.isInUse }
 
-
     mutating func prepareRegion(_ context: RegionContext) {
         base.conditions.insert(.region)
         own.setJournals(true, for: .regions, &base)
         regions = RegionState(
-            context, core: base.id, coreCount: base.coreCount, runID: base.node.identity.runID, journal: base.node.journal,
+            context, core: base.id, coreCount: base.coreCount, runID: base.node.identity.runID,
+            journal: base.node.journal,
             logger: base.node.logger, now: base.now)
         own.effects.regionWriter = regions.writer
         own.journaling.spare.regionWriter = regions.writer
         own.shard.reservesKeys = regions.merges
     }
-
-
 
     func regionRefusal(
         _ index: ConnectionIndex, _ command: CommandID, _ flags: CommandFlags, _ arguments: Arguments
@@ -34,7 +32,8 @@ extension CoreState {
         guard flags.contains(.write), base.conditions.contains(.region) else { return nil }
         let client = clients.connections[index].id
         let sender = RegionSender(
-            id: client, isLink: clients.connections[index].flags.contains(.regionLink), isInCluster: cluster.isOn,
+            id: client, isLink: clients.connections[index].flags.contains(.regionLink),
+            isInCluster: cluster.isOn,
             isImporting: client == cluster.routes.importClient)
         return regions.refusal(of: command, arguments, from: sender)
     }

@@ -10,23 +10,23 @@ extension CoreState {
 
     var isReplicationInUse: Bool { replication.isInUse }
 
-
-
     // MARK: Calling the feature
 
     @discardableResult
-    package mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result) -> Result {
+    package mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result)
+        -> Result
+    {
         setReplicationInputs()
         let result = body(&replication, &links)
         controlPlane.performReplicationActions(on: &self)
         return result
     }
 
-
     package mutating func setReplicationInputs() {
         var inputs = ReplicationInputs(
             moment: base.moment, conditions: base.conditions,
-            pause: pause.isForGood ? .final : pause.isActive ? .temporary : .none, isStopping: base.isStopping)
+            pause: pause.isForGood ? .final : pause.isActive ? .temporary : .none, isStopping: base.isStopping
+        )
         inputs.awaitsRoom = awaitsCompression
         if replication.awaitsSnapshots {
             inputs.isPersistenceIdle = !snapshots.isSaving && !base.node.persistence.isLoading
@@ -34,8 +34,6 @@ extension CoreState {
         }
         replication.inputs = inputs
     }
-
-
 
     // MARK: Settings and conditions
 
@@ -50,7 +48,9 @@ extension CoreState {
     package mutating func updateReplicationConditions() {
         base.conditions.subtract(ReplicationState.ownConditions)
         base.conditions.formUnion(replication.conditions(at: base.instant))
-        if own.shard.isReplica != replication.isReplica { own.shard.observation.leases.voidAll { _, _ in true } }
+        if own.shard.isReplica != replication.isReplica {
+            own.shard.observation.leases.voidAll { _, _ in true }
+        }
         // The limits begin to hold, and compression may not have got to the former primary's last writes.
         if own.shard.isReplica, !replication.isReplica { own.memory.noteCopy(at: base.instant) }
         own.shard.isReplica = replication.isReplica
@@ -61,7 +61,6 @@ extension CoreState {
         }
         own.shard.keepsPastDeadlines = replication.importMode.isOn
     }
-
 
     /// Before a call touches the shard. The commands of a replica's primary or of an import see expired keys, which clients do not.
     @inline(__always)
@@ -94,9 +93,13 @@ extension CoreState {
 
     /// Before a write under `sync-replicas`: holds the connection's replies. Nil if the write may go on.
     @inline(never)
-    package mutating func holdReplyForReplicas(_ index: ConnectionIndex, for command: CommandID? = nil) -> Progress? {
+    package mutating func holdReplyForReplicas(_ index: ConnectionIndex, for command: CommandID? = nil)
+        -> Progress?
+    {
         if needsNoReplicas(index, command) { return nil }
-        guard clients.connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else { return nil }
+        guard clients.connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else {
+            return nil
+        }
         guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         clients.connections[index].flags.insert(.awaitsReplicas)
         replication.holdWrites(
@@ -115,12 +118,7 @@ extension CoreState {
         return true
     }
 
-
     // MARK: For other features
-
-
-
-
 
     mutating func holdExpiry(_ holds: Bool) {
         withReplication { replication, _ in replication.holdExpiry(holds) }

@@ -6,8 +6,6 @@ extension CoreState {
 
     var isSnapshotsInUse: Bool { snapshots.isInUse }
 
-
-
     @inline(never)
     mutating func snapshotFileEvent(_ event: Event) {
         snapshots.handle(event, at: base.moment)
@@ -17,18 +15,12 @@ extension CoreState {
     /// Before a write, while `snapshots.isWalking`.
     mutating func weighHeld() { if snapshots.checkCongestion() { pause.isCongested = true } }
 
-
-
     mutating func applySnapshotSettings() {
         snapshots.apply(base.tuning.snapshots)
         controlPlane.performSnapshotActions(on: &self)
     }
 
     // MARK: For other features
-
-
-
-
 
     mutating func beginLoading(_ job: LoadJob) {
         snapshots.beginLoading(job)

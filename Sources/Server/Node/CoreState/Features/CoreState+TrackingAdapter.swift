@@ -11,21 +11,23 @@ extension CoreState {
     ) {
         let (client, previous) = (clients.connections[index].socket, clients.connections[index].lastCommand)
         // The invalidations of a pipeline's writes precede the replies to its later reads.
-        sendInvalidationsBeforeReply(to: client, gathersOwn: profile.isPlainWrite && !base.tuning.hasStrictOrder)
+        sendInvalidationsBeforeReply(
+            to: client, gathersOwn: profile.isPlainWrite && !base.tuning.hasStrictOrder)
         let isRead = flags(of: call.command, profile, call.arguments)?.contains(.readonly) == true
         let isTracked = caching.beginCommand(
             call, profile, of: client, isRead: isRead, isAlone: clients.connections[index].order.isEmpty,
             previous: previous.spec?.id, on: &own.shard)
         guard isTracked else { return }
-        caching.tracksHop = base.coreCount > 1 && !lending.isHolding && clients.travelsInWave(index, call, profile, base)
+        caching.tracksHop =
+            base.coreCount > 1 && !lending.isHolding && clients.travelsInWave(index, call, profile, base)
         if !caching.tracksHop { track(call, of: index, for: ClientAddress(client, on: base.id)) }
     }
-
 
     /// Before a tracking client's queued commands go to their owners.
     mutating func beginTrackedExec(_ index: ConnectionIndex, _ queued: inout HopBatch.Body) {
         let client = clients.connections[index].socket
-        guard let tracker = caching.beginExec(of: client, isAlone: clients.connections[index].order.isEmpty) else {
+        guard let tracker = caching.beginExec(of: client, isAlone: clients.connections[index].order.isEmpty)
+        else {
             return
         }
         for number in queued.requests.indices {
@@ -51,17 +53,14 @@ extension CoreState {
         if !caching.actions.isEmpty { performCachingActions() }
     }
 
-
-
-
     func tracker(of index: ConnectionIndex) -> Tracker? {
-        clients.connections[index].flags.contains(.tracking) ? caching.trackers[clients.connections[index].socket] : nil
+        clients.connections[index].flags.contains(.tracking)
+            ? caching.trackers[clients.connections[index].socket] : nil
     }
 
-
-
-    package mutating func setTracking(_ options: TrackingOptions?, target: ClientAddress?, of index: ConnectionIndex)
-    {
+    package mutating func setTracking(
+        _ options: TrackingOptions?, target: ClientAddress?, of index: ConnectionIndex
+    ) {
         clients.connections[index].flags.remove(.tracking)
         if options != nil { clients.connections[index].flags.insert(.tracking) }
         if exclusive.activeClient == index { exclusive.activeClientHasShards = false }
@@ -76,7 +75,8 @@ extension CoreState {
     /// Before a tracking client gets a reply.
     @inline(never)
     mutating func sendInvalidationsBeforeReply(to client: ClientID, gathersOwn: Bool = false) {
-        let keys = caching.takeInvalidation(for: client, gathersOwn: gathersOwn, of: &own.shard, at: base.instant)
+        let keys = caching.takeInvalidation(
+            for: client, gathersOwn: gathersOwn, of: &own.shard, at: base.instant)
         if let keys { deliver(keys, to: client) }
         if !caching.actions.isEmpty { performCachingActions() }
         sendHeldInvalidations(to: client)
@@ -94,7 +94,8 @@ extension CoreState {
     mutating func invalidate(_ keys: Invalidation, for client: ClientID) {
         guard clients.isCurrent(client) else { return }
         let version = clients.connections[client.index].reply.version
-        caching.invalidate(keys, for: client, version: version, visibility: clients.visibility(to: client, base))
+        caching.invalidate(
+            keys, for: client, version: version, visibility: clients.visibility(to: client, base))
     }
 
     mutating func sendHeldInvalidations(to client: ClientID) {
@@ -125,7 +126,8 @@ extension CoreState {
     mutating func dropInvalidations(of index: ConnectionIndex) {
         let hasUnsent = clients.connections[index].outputBytes > 0 || clients.connections[index].dropsOutput
         caching.dropInvalidations(
-            of: clients.connections[index].socket, losesOutput: clients.connections[index].isLeaving && hasUnsent)
+            of: clients.connections[index].socket,
+            losesOutput: clients.connections[index].isLeaving && hasUnsent)
         performCachingActions()
     }
 
@@ -134,14 +136,17 @@ extension CoreState {
         let index = client.index
         let flags = clients.connections[index].flags
         var recipient = Recipient(
-            version: clients.connections[index].reply.version, outputBytes: clients.connections[index].outputBytes)
+            version: clients.connections[index].reply.version,
+            outputBytes: clients.connections[index].outputBytes)
         (recipient.isSubscribed, recipient.isBlocked) = (
             flags.contains(.subscribed), flags.contains(.blocked)
         )
         recipient.isLeaving = clients.connections[index].isLeaving
         recipient.isBusy = flags.contains(anyOf: [.executing, .awaitsReplicas]) || isBeingServed(index)
-        recipient.awaitsReplies = !clients.connections[index].order.isEmpty || clients.connections[index].wait == .keys
-        recipient.mayWaitForEver = clients.connections[index].waitsOpenEnded && !clients.connections[index].isPaused
+        recipient.awaitsReplies =
+            !clients.connections[index].order.isEmpty || clients.connections[index].wait == .keys
+        recipient.mayWaitForEver =
+            clients.connections[index].waitsOpenEnded && !clients.connections[index].isPaused
         return recipient
     }
 

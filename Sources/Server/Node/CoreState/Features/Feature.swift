@@ -74,7 +74,9 @@ extension CoreState {
     }
 
     /// Those that are in use although their adapter has not said so: a bug.
-    var unannouncedFeatures: [Feature] { Feature.allCases.filter { !base.active.contains($0) && isInUse($0) } }
+    var unannouncedFeatures: [Feature] {
+        Feature.allCases.filter { !base.active.contains($0) && isInUse($0) }
+    }
 
     package func isInUse(_ feature: Feature) -> Bool {
         switch feature {
@@ -102,7 +104,8 @@ extension CoreState {
         case .diskWaits: endDiskWaits()
         case .blocking: lookAfterWaiters()
         case .caching: runCachingFeature()
-        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: controlPlane.runFeature(feature, on: &self)
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication:
+            controlPlane.runFeature(feature, on: &self)
         }
     }
 
@@ -114,7 +117,8 @@ extension CoreState {
         case .diskWaits: base.instant.advanced(byMillis: 1)
         case .blocking: waitersDeadline
         case .caching: cachingFeatureDeadline()
-        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication: controlPlane.featureDeadline(feature, on: &self)
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication:
+            controlPlane.featureDeadline(feature, on: &self)
         }
     }
 }

@@ -67,8 +67,6 @@ package struct ControlState {
 extension CoreState {
     package typealias CoreTask<Answer> = @Sendable (inout CoreState) -> Answer
 
-
-
     /// Runs `body` on every core, or on those named, and then `finish` here with the answers in the order of the cores.
     package mutating func collect<Answer: Sendable>(
         on cores: [CoreID]? = nil, for client: UInt64 = 0, _ body: @escaping CoreTask<Answer>,
@@ -88,7 +86,9 @@ extension CoreState {
     package mutating func stepAfterPendingWrites(
         _ prepare: @escaping CoreTask<Void>, step: @escaping CoreTask<Void>, finish: @escaping CoreTask<Void>
     ) {
-        if base.coreCount > 1 { return collect(prepare) { state, _ in state.stepAfterMail(step, finish: finish) } }
+        if base.coreCount > 1 {
+            return collect(prepare) { state, _ in state.stepAfterMail(step, finish: finish) }
+        }
         prepare(&self)
         beginStepOnAllShards(step, finish: finish)
     }
@@ -113,7 +113,8 @@ extension CoreState {
     ) -> UInt64 {
         control.questionCount += 1
         control.questions[control.questionCount] = ControlState.Question(
-            answers: Array(repeating: nil, count: base.coreCount), awaited: count, client: client, finish: finish)
+            answers: Array(repeating: nil, count: base.coreCount), awaited: count, client: client,
+            finish: finish)
         return control.questionCount
     }
 
@@ -158,8 +159,6 @@ extension CoreState {
         return .stopAfter
     }
 
-
-
     /// The client that has just begun to wait has sent this command, which is counted when it is answered.
     mutating func nameWaitingCommand(_ index: StatIndex, _ call: borrowing Call) {
         control.clients[control.clientCount]?.command = (index, call.command, RequestCopy(call.arguments))
@@ -176,8 +175,6 @@ extension CoreState {
 
     // MARK: For a command that only reports. Several of them in a pipeline share their round trip, and all else waits for them.
 
-
-
     /// Takes a place for a reply that `answer` gives, with the number that this returns. The caller `mayReportInPipeline`.
     package mutating func awaitReport(_ index: ConnectionIndex) -> UInt64 {
         let account = clients.replyAccount(index, base)
@@ -189,7 +186,6 @@ extension CoreState {
             pending: pending, account: account, isBlocked: false)
         return control.clientCount
     }
-
 
     /// The reply has a writer of its own: `write` may change anything of this core, connections included.
     package mutating func answerAtOnce(

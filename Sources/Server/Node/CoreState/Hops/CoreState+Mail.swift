@@ -21,7 +21,6 @@ extension CoreState {
         base.statistics.counters.messagesSent &+= UInt64(base.outbox.publish(through: &base.office))
     }
 
-
     // MARK: Receiving
 
     /// Handles the mail that must come before the requests received so far (`PostOffice`, rule 4). It follows each read from sockets.
@@ -64,7 +63,9 @@ extension CoreState {
     /// Handles one sender's mail. Returns false if the time slice has ended.
     private mutating func drainMail(of sender: CoreID) -> Bool {
         servedBytes = 0
-        while servedBytes < Self.servedBytesMax, let message = base.office.take(from: sender, &base.outbox.spare) {
+        while servedBytes < Self.servedBytesMax,
+            let message = base.office.take(from: sender, &base.outbox.spare)
+        {
             open(message)
             let cycles = Cycles.now()
             base.followTime(to: cycles)
@@ -150,7 +151,6 @@ extension CoreState {
         if hasShares { recycleIfAnswered(wave: body.wave) }
     }
 
-
     /// Delivers the ordinary replies that follow each other for one connection, and looks at the connection once for all of them.
     /// Returns where they end.
     @inline(__always)
@@ -187,7 +187,8 @@ extension CoreState {
             if own.feedsAOF { noteIfWrite(request, of: socket) }
             if body.hasPins, let pinned = body.pins(at: index) {
                 let isPlainGet = ![.mget, .mcread, .exec].contains(request.command)
-                fulfil(socket, ticket: ticket, with: body.reply(index), pinned: pinned, isPlainGet: isPlainGet)
+                fulfil(
+                    socket, ticket: ticket, with: body.reply(index), pinned: pinned, isPlainGet: isPlainGet)
             } else if !request.flags.contains(.mayBlock) {
                 fulfil(socket, ticket: ticket, with: body.reply(index))
             } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {

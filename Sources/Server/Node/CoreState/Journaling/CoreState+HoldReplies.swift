@@ -4,8 +4,9 @@ import Synchronization
 
 extension CoreState {
     /// Under `appendfsync always` replies to reads wait too: nobody is shown what a power cut could take back.
-    var holdsReadsForAOF: Bool { own.feedsAOF && base.tuning.log.policy == .always && clients.heldReplies.health == .good }
-
+    var holdsReadsForAOF: Bool {
+        own.feedsAOF && base.tuning.log.policy == .always && clients.heldReplies.health == .good
+    }
 
     /// A write of this connection is being answered.
     @inline(__always)
@@ -17,12 +18,6 @@ extension CoreState {
     package mutating func noteWrite(of client: SocketID) {
         if own.feedsAOF, clients.isCurrent(client) { noteWrite(client.index) }
     }
-
-
-
-
-
-
 
     /// How many bytes of a connection's replies may be sent now. The rest waits for a fixed position, so a client that
     /// never stops writing still gets its replies.

@@ -36,7 +36,8 @@ extension CoreState {
             switch record.action {
             case .run:
                 Executor.execute(
-                    replay.call(record, arguments, on: own.shard, at: base.now), on: &own.shard, reply: &reply)
+                    replay.call(record, arguments, on: own.shard, at: base.now), on: &own.shard, reply: &reply
+                )
                 try replay.judge(reply.buffer.bytes, to: record, arguments)
             case .runTogether(let cores):
                 try replay.runTogether(
@@ -48,7 +49,9 @@ extension CoreState {
             case .skip: replay.skip(record, arguments)
             case .removeKey: replay.removeKey(record, arguments, on: &own.shard, at: base.now)
             }
-            guard replay.advance(past: record, until: end, hasRoom: own.shard.usedBytes < ceiling) else { return }
+            guard replay.advance(past: record, until: end, hasRoom: own.shard.usedBytes < ceiling) else {
+                return
+            }
         }
     }
 }

@@ -8,7 +8,8 @@ extension CoreState {
     package mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
         if scripting.suspended == nil, !base.clock.isStopped {
-            scripting.code.limitCompiledScripts(memoryOfCore: replication.configuredMaxMemory / base.coreCount)
+            scripting.code.limitCompiledScripts(
+                memoryOfCore: replication.configuredMaxMemory / base.coreCount)
             own.memory.scriptBytes = scripting.code.byteCount(withSources: base.id == .first)
         }
         var sum = clients.connections.byteCount + (clients.zeroCopy?.heldBytes ?? 0)
@@ -17,7 +18,8 @@ extension CoreState {
             + own.compression.dictionaryBytes
         // Beyond `maxmemory-clients` it is clients that go, not keys.
         guard base.tuning.clientBytesMax == 0 else {
-            sum += min(clients.clientBudget.bytes + clients.clientBudget.backlogBytes, base.tuning.clientBytesMax)
+            sum += min(
+                clients.clientBudget.bytes + clients.clientBudget.backlogBytes, base.tuning.clientBytesMax)
             return own.memory.setClientBytes(sum, spare: spare, at: base.instant)
         }
         // A pinned value counts with its key while it has one.
@@ -30,7 +32,8 @@ extension CoreState {
                 clients.connections[index].bufferBytes - clients.connections[index].order.largeRequestBytes
                 - clients.connections[index].pins.byteCount + stateBytes(of: index)
             arriving.add(
-                clients.connections[index].queryBuffer.residentBytes, awaiting: clients.connections[index].parser.awaitedLength)
+                clients.connections[index].queryBuffer.residentBytes,
+                awaiting: clients.connections[index].parser.awaitedLength)
             if let request = clients.connections[index].memcached?.session.arrivingRequest {
                 arriving.add(request.bufferBytes, awaiting: request.length)
             }
@@ -41,7 +44,9 @@ extension CoreState {
     /// Memory of a client outside its buffers: its names, subscriptions, blocked request and tracked prefixes.
     func stateBytes(of index: ConnectionIndex) -> Int {
         var bytes =
-            clients.connections[index].identity.map { $0.name.count + $0.libraryName.count + $0.libraryVersion.count }
+            clients.connections[index].identity.map {
+                $0.name.count + $0.libraryName.count + $0.libraryVersion.count
+            }
             ?? 0
         let (flags, socket) = (clients.connections[index].flags, clients.connections[index].socket)
         if flags.contains(.subscribed) { bytes += pubsub.subscriptions.memoryBytes(of: index) }
@@ -73,7 +78,8 @@ extension CoreState {
     mutating func weighClient(_ index: ConnectionIndex) {
         recountClient(index)
         let change = clients.clientBudget.bytes - clients.clientBudget.publishedBytes
-        guard abs(change) >= max(OutputAccount.granularity, base.tuning.clientBytesMax / 64 / base.coreCount) else {
+        guard abs(change) >= max(OutputAccount.granularity, base.tuning.clientBytesMax / 64 / base.coreCount)
+        else {
             return
         }
         clients.publishClientBytes(base)
@@ -87,7 +93,8 @@ extension CoreState {
             && clients.connections[index].flags.intersection([.open, .replicationLink]) == .open
             && !clients.connections[index].isDisconnected
         var exempt = clients.clientBudget.exemptBacklog(
-            counts ? clients.connections[index].backlogBytes : 0, of: index, atLeast: OutputAccount.granularity
+            counts ? clients.connections[index].backlogBytes : 0, of: index,
+            atLeast: OutputAccount.granularity
         )
         if counts, clients.connections[index].isOutputExempt(at: base.now.rawValue) {
             exempt += clients.connections[index].sharedBacklogBytes
@@ -95,9 +102,10 @@ extension CoreState {
         let bytes = counts ? clients.connections[index].usedBytes + stateBytes(of: index) - exempt : 0
         clients.clientBudget.bytes += bytes - clients.connections[index].countedBytes
         clients.connections[index].countedBytes = bytes
-        if clients.mayEvictClient(index) { clients.clientBudget.largestBytes = max(clients.clientBudget.largestBytes, bytes) }
+        if clients.mayEvictClient(index) {
+            clients.clientBudget.largestBytes = max(clients.clientBudget.largestBytes, bytes)
+        }
     }
-
 
     /// Counts all connections, and disconnects the largest while the node is over the limit. Where another core has a
     /// larger one, that core continues. Also runs once a second.
@@ -113,7 +121,9 @@ extension CoreState {
         }
         candidates.sort { $0.bytes < $1.bytes }
         while clients.isOverClientMemory(base) {
-            if let other = clients.coreWithLargerClient(base) { return base.tell(other) { $0.evictClients() } }
+            if let other = clients.coreWithLargerClient(base) {
+                return base.tell(other) { $0.evictClients() }
+            }
             guard let largest = candidates.popLast() else { return }
             clients.clientBudget.largestBytes = candidates.last?.bytes ?? 0
             disconnect(largest.index, over: .memory)

@@ -43,9 +43,6 @@ extension CoreState {
         needsMemory(index, call) && own.mayOutgrowRequest(call.command, call.arguments)
     }
 
-
-
-
     /// - Parameter soleGroup: the group that gets all of its `bytes`, if there is one.
     private mutating func refusal(
         of growth: WriteGrowth, in groups: [Int], soleGroup: Int? = nil, bytes: Int = 0
@@ -62,14 +59,14 @@ extension CoreState {
             ? .nodeIsFull : nil
     }
 
-
     /// A limit is passed when a write of a batch is about to run. False if the write is refused. A share of a divided transaction cannot
     /// be, since the other shards run theirs.
     @inline(never)
     mutating func judgeWrite(at index: Int, _ body: inout HopBatch.Body) -> Bool {
         let (request, group) = (body.requests[index], body.group(at: index))
         let found = refusal(
-            of: own.mayOutgrow(group, in: body) ? .unbounded : .asSent, in: own.groupsWritten(by: group, in: body, base),
+            of: own.mayOutgrow(group, in: body) ? .unbounded : .asSent,
+            in: own.groupsWritten(by: group, in: body, base),
             soleGroup: request.attachment == nil
                 ? own.soleGroupWritten(by: request.command, body.arguments(of: request)) : nil,
             bytes: Int(request.length))

@@ -37,7 +37,9 @@ extension CoreState {
     @inline(never)
     private mutating func checkLimits(_ index: ConnectionIndex) {
         guard clients.connections[index].flags.isDisjoint(with: .unlimited) else { return }
-        if let limit = clients.connections[index].account?.exceededLimit { return disconnect(index, over: limit) }
+        if let limit = clients.connections[index].account?.exceededLimit {
+            return disconnect(index, over: limit)
+        }
         clients.updateAccount(index, base)
         if base.tuning.clientBytesMax > 0 { weighClient(index) }
     }

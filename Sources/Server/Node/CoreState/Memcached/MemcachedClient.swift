@@ -46,23 +46,26 @@ extension CoreState {
             Self.removesItemOnFailure(command, arguments)
         else { return nil }
         let profile = base.commands.profile(of: .mcalter)
-        if base.conditions.contains(.synchronous), let progress = holdReplyForReplicas(index) { return progress }
+        if base.conditions.contains(.synchronous), let progress = holdReplyForReplicas(index) {
+            return progress
+        }
         let call = Call(
-            .mcalter, arguments, hash: own.shard.hash(arguments[1]), database: clients.connections[index].database,
+            .mcalter, arguments, hash: own.shard.hash(arguments[1]),
+            database: clients.connections[index].database,
             now: base.now,
             flags: callFlags(index))
         return route(index, call, profile)
     }
 
-
     static func removesItemOnFailure(_ command: CommandID, _ arguments: Arguments) -> Bool {
         ShardOwner.storeRequest(command, arguments)?.removesOnFailure == true
     }
 
-
     /// Appends the commands for received bytes to the connection's query buffer.
     fileprivate mutating func queueMemcachedRequests(_ bytes: RawSpan, _ index: ConnectionIndex) {
-        guard !clients.connections[index].isLeaving, let client = clients.connections[index].memcached else { return }
+        guard !clients.connections[index].isLeaving, let client = clients.connections[index].memcached else {
+            return
+        }
         var commands = clients.bufferPool.lend() ?? ByteBuffer()
         client.session.namesLaterKeys = caching.stampedePrefixes.isOn
         client.session.translateRequests(
@@ -75,7 +78,8 @@ extension CoreState {
             clients.bufferPool.takeBack(commands, bytesMax: base.tuning.pooledBytesMax)
         }
         let isAuthenticated = clients.connections[index].flags.contains(.authenticated)
-        let limit = isAuthenticated ? base.tuning.queryBufferLimit : CoreTuning.unauthenticatedQueryBufferLimit
+        let limit =
+            isAuthenticated ? base.tuning.queryBufferLimit : CoreTuning.unauthenticatedQueryBufferLimit
         guard client.session.pendingBytes > limit else { return }
         base.statistics.counters.queryBufferLimitDisconnections += 1
         requestClose(clients.connections[index].socket)
@@ -87,7 +91,8 @@ extension CoreState {
         guard let client = clients.connections[index].memcached else { return true }
         let count = clients.connections[index].inFlight.count
         var buffer =
-            count < OutputSize.worthChecking ? clients.bufferPool.lend() ?? ByteBuffer() : clients.lendBuffer(holding: count)
+            count < OutputSize.worthChecking
+            ? clients.bufferPool.lend() ?? ByteBuffer() : clients.lendBuffer(holding: count)
         client.session.translateReplies(clients.connections[index].inFlight.bytes, into: &buffer)
         swap(&buffer, &clients.connections[index].inFlight)
         clients.bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)

@@ -17,9 +17,12 @@ extension CoreState {
             entry.caller = (run.request.origin, run.request.caller)
             base.node.scripting.running.add(entry, on: base.id.index)
             followBusyScripts()
-            if base.coreCount > 1, run.request.script.reach == .declared { narrowLocks(of: run, copy.arguments) }
+            if base.coreCount > 1, run.request.script.reach == .declared {
+                narrowLocks(of: run, copy.arguments)
+            }
         }
-        guard !run.isOverdue, base.tuning.scripts.busyMillis > 0, millis >= base.tuning.scripts.busyMillis else {
+        guard !run.isOverdue, base.tuning.scripts.busyMillis > 0, millis >= base.tuning.scripts.busyMillis
+        else {
             return
         }
         run.isOverdue = true
@@ -29,7 +32,6 @@ extension CoreState {
         )
         base.tellAllCores { $0.followBusyScripts() }
     }
-
 
     /// A long script that uses only declared keys keeps those, and frees the rest of its shards. Each shard locks all of the keys:
     /// the running core finds a command's journal block by its key, and no other script can start where a key is held.
@@ -42,7 +44,9 @@ extension CoreState {
         else { return }
         holder.lockedKeys = Set(keys)
         if step.work.heldLocks === scripting.stepHolder { exclusive.end() }
-        for part in step.parts where part.keyIndices == nil { base.tell(part.core) { $0.narrow(step, to: keys) } }
+        for part in step.parts where part.keyIndices == nil {
+            base.tell(part.core) { $0.narrow(step, to: keys) }
+        }
     }
 
     mutating func forgetLongScript(_ run: RunningScript) {
@@ -52,14 +56,19 @@ extension CoreState {
     }
 
     private mutating func followBusyScripts() {
-        if mustYieldToScript { base.conditions.insert(.busyScript) } else { base.conditions.remove(.busyScript) }
+        if mustYieldToScript {
+            base.conditions.insert(.busyScript)
+        } else {
+            base.conditions.remove(.busyScript)
+        }
         if pause.isForTransaction { clients.letPausedGo() }
     }
 
     /// With one core, commands such as CONFIG SET count on nothing else being under way, so they wait for any
     /// suspended script.
     var mustYieldToScript: Bool {
-        base.coreCount == 1 ? base.node.scripting.running.oldest != nil : base.node.scripting.running.busyError != nil
+        base.coreCount == 1
+            ? base.node.scripting.running.oldest != nil : base.node.scripting.running.busyError != nil
     }
 
     // MARK: What was waiting already

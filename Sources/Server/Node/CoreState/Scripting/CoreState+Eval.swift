@@ -18,7 +18,8 @@ extension CoreState {
             return reject(index, StatIndex(call.command)) { $0.error(error.text) }
         }
         let arguments = call.arguments
-        var holder = clients.connections[index].flags.contains(.executing) ? clients.connections[index].heldLocks : nil
+        var holder =
+            clients.connections[index].flags.contains(.executing) ? clients.connections[index].heldLocks : nil
         let core = request.keyCount > 0 ? base.owner(of: arguments[3]) : base.id
         request.isExclusive = holder != nil || base.coreCount > 1 && !fits(on: core, request, arguments)
         if request.isExclusive { exclusive.isNeeded = true }
@@ -44,7 +45,8 @@ extension CoreState {
             holder = joinExclusiveStep(index, needing: shards)
             if holder == nil { return awaitExclusiveStep(index, needing: shards) }
         }
-        if base.conditions.contains(.synchronous), !request.isReadOnly, let progress = holdReplyForReplicas(index)
+        if base.conditions.contains(.synchronous), !request.isReadOnly,
+            let progress = holdReplyForReplicas(index)
         {
             return progress
         }
@@ -56,7 +58,8 @@ extension CoreState {
             showMonitors(call.command, arguments, in: call.database, from: clients.peerAddress(index))
         }
         if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
-        let runsHere = core == base.id && !request.isExclusive && !clients.connections[index].flags.contains(.inWave)
+        let runsHere =
+            core == base.id && !request.isExclusive && !clients.connections[index].flags.contains(.inWave)
         if holder != nil || runsHere && mayRunWithoutLock(request, arguments) {
             holdPushes(of: index)
             defer { releasePushes(of: index) }
@@ -151,15 +154,21 @@ extension CoreState {
             script: script, command: call.command, keyCount: keyCount, database: call.database,
             version: clients.connections[index].reply.version, flags: call.flags, origin: base.id,
             caller: clients.connections[index].socket)
-        if clients.connections[index].flags.contains(.restricted) { request.user = clients.user(of: index, base) }
-        if base.tuning.limitsClients { request.replyBytesMax = replyBytesMax(for: clients.connections[index].flags) }
+        if clients.connections[index].flags.contains(.restricted) {
+            request.user = clients.user(of: index, base)
+        }
+        if base.tuning.limitsClients {
+            request.replyBytesMax = replyBytesMax(for: clients.connections[index].flags)
+        }
         request.marksError = clients.connections[index].flags.marksScriptError
         request.isProxied = clients.connections[index].flags.contains(.shared)
         if let tracker = tracker(of: index) {
             (request.tracksReads, request.mayBorrowShards) = (tracker.tracksReads, tracker.isKnownToAllCores)
         }
         if cluster.isOn, case .checkedCore = cluster.target {
-            request.checksKeys = (clients.connections[index].flags.contains(.corePort), clients.usesOtherPort(index, base))
+            request.checksKeys = (
+                clients.connections[index].flags.contains(.corePort), clients.usesOtherPort(index, base)
+            )
         }
         return request
     }
@@ -199,7 +208,8 @@ extension CoreState {
         let flags = request.script.flags
         let declaresWrites = flags.declaresWrites
         try request.checkFlags(isInCluster: cluster.isOn)
-        guard !base.conditions.isEmpty || pause.isActive || snapshots.isWalking || own.isOverMemory(base) else { return nil }
+        guard !base.conditions.isEmpty || pause.isActive || snapshots.isWalking || own.isOverMemory(base)
+        else { return nil }
         var needs: CommandFlags = declaresWrites ? .scriptWrite : .unrefused
         if !flags.contains(.allowStale) { needs.remove(.stale) }
         var demand = demand(
@@ -222,7 +232,8 @@ extension CoreState {
         case .paused: return waitForEndOfPause(index, call.command)
         case .later(let place): return isInTransaction ? nil : clients.postpone(index, at: place)
         // A transaction that had room when it began runs to its end.
-        case .lacksMemory where isInTransaction && clients.connections[index].transaction?.lacksMemory == false:
+        case .lacksMemory
+        where isInTransaction && clients.connections[index].transaction?.lacksMemory == false:
             return nil
         case .lacksMemory:
             if declaresWrites { throw ScriptError("\(Refusal.outOfMemory)") }

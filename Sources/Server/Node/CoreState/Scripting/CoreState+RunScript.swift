@@ -106,7 +106,8 @@ extension CoreState {
     ) {
         let part = Part(core: base.id, keyIndices: keys == nil ? nil : [])
         let step = Step(
-            .hold(hold), parts: [part], isWrite: true, origin: base.id, at: base.now, answering: (client, 0, .v2))
+            .hold(hold), parts: [part], isWrite: true, origin: base.id, at: base.now,
+            answering: (client, 0, .v2))
         let (place, holds) = own.locks.announce(step, keys: keys)
         (part.place, hold.step) = (place, step)
         precondition(holds, "a script without a lock runs only while nobody holds what it needs")
@@ -132,7 +133,9 @@ extension CoreState {
         let interpreter = scripting.code.idleInterpreter(
             for: request.script, limit: base.tuning.scripts.memoryLimit)
         // A script in a transaction has the transaction's time.
-        let time = holder.map { $0.transaction != nil ? $0.time : base.clock.time(at: $0.time.now) } ?? base.clock.time
+        let time =
+            holder.map { $0.transaction != nil ? $0.time : base.clock.time(at: $0.time.now) }
+            ?? base.clock.time
         var run = RunningScript(
             request: consume request, interpreter: interpreter, time: time,
             beganCycles: Cycles.now(),
@@ -161,7 +164,8 @@ extension CoreState {
         do throws(ScriptError) {
             if let check = run.request.checksKeys {
                 let call = Call(
-                    run.request.command, arguments, hash: .none, database: run.request.database, now: base.now,
+                    run.request.command, arguments, hash: .none, database: run.request.database,
+                    now: base.now,
                     flags: check.isOnCorePort ? .redirectsToCore : [])
                 if let error = redirection(of: call, usesOtherPort: check.usesOtherPort) {
                     run.request.marksError = false
@@ -284,8 +288,9 @@ extension CoreState {
         if run.holder == nil, own.shard.awaited.hasWritten { serveWaiters() }
     }
 
-    package mutating func deliverScriptReply(_ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool)
-    {
+    package mutating func deliverScriptReply(
+        _ reply: RawSpan, to caller: SocketID, ticket: UInt32, hasWritten: Bool
+    ) {
         if hasWritten { noteWrite(of: caller) }
         fulfil(caller, ticket: ticket, with: reply)
     }

@@ -35,7 +35,8 @@ extension CoreState {
         let client = scriptClient
         if clients.connections[client].reply.isOverLimit || clients.hasExceededAccount(client) {
             clients.connections[client].reply.buffer.removeAll(keepingCapacity: false)
-            clients.connections[client].reply.error("ERR the reply is larger than lua-memory-limit" as StaticString)
+            clients.connections[client].reply.error(
+                "ERR the reply is larger than lua-memory-limit" as StaticString)
         }
         let event = interpreter.resume(clients.connections[client].reply.buffer.bytes)
         clearScriptClient()
@@ -50,7 +51,6 @@ extension CoreState {
         clients.connections[client].reply.limit = .max
         if clients.hasExceededAccount(client) { clients.connections[client].account = nil }
     }
-
 
     private mutating func checkPermission(for words: Arguments, of user: User?) {
         guard let command = base.commands.find(words[0]) ?? base.node.renames.find(words[0]) else {
@@ -101,7 +101,8 @@ extension CoreState {
         let call = Call(
             command, words,
             hash: firstKey > 0 && firstKey < words.count ? own.shard.hash(words[firstKey]) : .none,
-            database: clients.connections[client].database, now: base.now, lateMillis: base.clock.time.lateMillis,
+            database: clients.connections[client].database, now: base.now,
+            lateMillis: base.clock.time.lateMillis,
             flags: run.request.flags.union(.holdsKeys),
             stringLengthMax: base.tuning.parserLimits.maxBulkLength, databaseCount: base.tuning.databases,
             random: base.statistics.chance, maxMemory: base.tuning.maxMemory)
@@ -146,7 +147,8 @@ extension CoreState {
             throw ScriptError("ERR This Redis command is not allowed from script")
         }
         if let user = run.request.user,
-            let denial = user.check(command, words, database: clients.connections[scriptClient].database.number)
+            let denial = user.check(
+                command, words, database: clients.connections[scriptClient].database.number)
         {
             clients.recordDenial(
                 denial, user: user.name, context: .script,
@@ -154,14 +156,16 @@ extension CoreState {
             throw ScriptError(denial.scriptError)
         }
         let (writes, publishes) = (flags.contains(.write), command == .publish || command == .spublish)
-        if writes, own.shard.reservesKeys, let refusal = regions.writer?.prefixes.refusal(of: command, words) {
+        if writes, own.shard.reservesKeys, let refusal = regions.writer?.prefixes.refusal(of: command, words)
+        {
             throw ScriptError(refusal)
         }
         if writes || publishes, run.request.isReadOnly {
             throw ScriptError("ERR Write commands are not allowed from read-only scripts.")
         }
         if !base.conditions.isEmpty,
-            base.conditions.obstacle(to: flags.intersection(.stale).union([.allowBusy, .loading])) == .staleReplica
+            base.conditions.obstacle(to: flags.intersection(.stale).union([.allowBusy, .loading]))
+                == .staleReplica
         {
             throw ScriptError("ERR Can not execute the command on a stale replica")
         }
@@ -193,7 +197,8 @@ extension CoreState {
         }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
-        if !base.conditions.isEmpty || snapshots.isWalking, case .refused(let error) = admit(demand(.scriptWrite))
+        if !base.conditions.isEmpty || snapshots.isWalking,
+            case .refused(let error) = admit(demand(.scriptWrite))
         {
             throw ScriptError(error)
         }

@@ -16,7 +16,6 @@ extension CoreState {
         logSlow(cycles, call.command, call.arguments, of: clients.connections[index].socket)
     }
 
-
     /// A step is done. Its time is what all its cores have spent.
     mutating func note(_ step: Step, reply: RawSpan) {
         guard let command = step.work.command else { return }
@@ -33,7 +32,6 @@ extension CoreState {
         base.noteLatency(cycles, command)
         if base.belongsInSlowLog(cycles, command) { logSlow(cycles, command, arguments, of: client) }
     }
-
 
     /// Makes the entry, on the core of the client.
     mutating func logSlow(

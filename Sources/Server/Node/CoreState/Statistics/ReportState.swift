@@ -48,7 +48,7 @@ package struct ReportState {
         package var (monitors, replicas, subscribers, paused) = (0, 0, 0, 0)
         package var watching = (clients: 0, keys: 0)
 
-package init() {}
+        package init() {}
     }
 
     package typealias Reader = (inout CoreState, [CoreAnswer]) -> Void
@@ -73,7 +73,9 @@ package init() {}
         return questionCount
     }
 
-    package mutating func addReader(_ reader: @escaping Reader) { readers[questionCount, default: []].append(reader) }
+    package mutating func addReader(_ reader: @escaping Reader) {
+        readers[questionCount, default: []].append(reader)
+    }
 
     package mutating func close(_ number: Int) -> [Reader] {
         if number == questionCount { question = nil }
@@ -95,7 +97,9 @@ extension Core where Ring: ~Copyable {
         guard deadline != .past, state.base.office.isEmpty, !followsJournal, !state.writesAOF else {
             return ring.turn(until: deadline, into: &events)
         }
-        let (answer, instant) = (state.controlPlane.coreAnswer(needs: .allCores, on: &state), state.base.instant)
+        let (answer, instant) = (
+            state.controlPlane.coreAnswer(needs: .allCores, on: &state), state.base.instant
+        )
         shown.answer.withLock { $0 = (answer, instant) }
         ring.turn(until: deadline, into: &events)
         shown.answer.withLock { $0 = nil }

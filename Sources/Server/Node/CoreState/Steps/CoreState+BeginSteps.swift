@@ -33,7 +33,8 @@ extension CoreState {
     ) {
         let account = clients.replyAccount(index, base)
         let client = (
-            clients.connections[index].socket, clients.awaitPlace(index, for: call), clients.connections[index].reply.version
+            clients.connections[index].socket, clients.awaitPlace(index, for: call),
+            clients.connections[index].reply.version
         )
         let step =
             profile.route == .multiKey
@@ -58,7 +59,8 @@ extension CoreState {
         return Step(
             .planned(StepCommand(call, profile), planning), of: RequestCopy(call.arguments),
             flags: call.flags,
-            parts: parts, isWrite: profile.flags.contains(.write), origin: base.id, at: call.now, answering: client
+            parts: parts, isWrite: profile.flags.contains(.write), origin: base.id, at: call.now,
+            answering: client
         )
     }
 
@@ -67,7 +69,9 @@ extension CoreState {
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
         _ verdict: Dependencies.Verdict
     ) -> Bool {
-        guard profile.route == .multiKey, base.sharesSteps, !call.flags.contains(.holdsKeys) else { return false }
+        guard profile.route == .multiKey, base.sharesSteps, !call.flags.contains(.holdsKeys) else {
+            return false
+        }
         let result =
             mayOutgrowLimit(index, call) ? call.command.grownKeyIndices(in: call.arguments).first : nil
         let groups = result == nil ? [] : own.groupsWritten(by: call.command, call.arguments)
@@ -93,7 +97,6 @@ extension CoreState {
         if profile.flags.contains(.write) { base.node.multiWrites.begin(on: base.id) }
         return true
     }
-
 
     mutating func launchRelay() {
         guard let relay = ordering.relay.take() else { return }
@@ -138,7 +141,8 @@ extension CoreState {
                 state.own.journaling.startsExpected -= starts
             }, whileHeld: whileHeld, finish: finish)
         let step = Step(
-            .task(task, keepsKeys: keepsShards), parts: allShards, isWrite: false, origin: base.id, at: base.now)
+            .task(task, keepsKeys: keepsShards), parts: allShards, isWrite: false, origin: base.id,
+            at: base.now)
         // Later tasks stay behind one that is being announced.
         guard starts > 0 || own.journaling.tasksAnnounced > 0 else {
             launch(step)
@@ -165,7 +169,8 @@ extension CoreState {
         if step.isWrite { base.node.multiWrites.begin(on: base.id) }
         // Here it takes its place at once: before the connection's next request is looked at.
         if isDirect {
-            return step.parts[0].core == base.id ? receive(.run(.first), of: step) : base.tell(step, .run(.first))
+            return step.parts[0].core == base.id
+                ? receive(.run(.first), of: step) : base.tell(step, .run(.first))
         }
         guard base.coreCount > 1, base.takesLocks(step) else {
             if step.isWrite { base.requestFence() }
@@ -177,12 +182,13 @@ extension CoreState {
         for part in step.parts { base.outbox.postInOrder(.step(.run(.first), step), to: part.core) }
     }
 
-/// A step that keeps some keys locked after its task, until it is let go.
-package func makeStep(_ task: StepTask, locking keys: KeySelection) -> Step {
+    /// A step that keeps some keys locked after its task, until it is let go.
+    package func makeStep(_ task: StepTask, locking keys: KeySelection) -> Step {
         let parts = keys.byCore.indices.filter { !keys.byCore[$0].isEmpty }.map {
             Part(core: CoreID($0), keyIndices: keys.byCore[$0])
         }
         return Step(
-            .task(task, keepsKeys: true), of: keys.request, parts: parts, isWrite: false, origin: base.id, at: base.now)
-}
+            .task(task, keepsKeys: true), of: keys.request, parts: parts, isWrite: false, origin: base.id,
+            at: base.now)
+    }
 }

@@ -29,7 +29,6 @@ extension CoreState {
         own.publishEffects(base)
     }
 
-
     // MARK: An MSET that is a wave of its own
     //
     // Only storing shows whether a shard has room for its share. So each keeps what the keys held before, and all give that back if one
@@ -56,7 +55,6 @@ extension CoreState {
         return .done
     }
 
-
     /// On the origin, when all parts have answered: writes a share's reply. The first share counts the command.
     mutating func answerShare(ofMSET body: inout HopBatch.Body, _ step: Step) {
         var reply = ordering.borrowWriter(version: step.client.version)
@@ -64,7 +62,8 @@ extension CoreState {
         if step.stage.outcome == .done {
             reply.ok()
         } else {
-            MultiKey.refuseForMemory(body.call(of: body.requests[0], at: base.now, base.tuning), reply: &reply)
+            MultiKey.refuseForMemory(
+                body.call(of: body.requests[0], at: base.now, base.tuning), reply: &reply)
         }
         body.replies.raw(reply.buffer.bytes)
         body.endReply()
@@ -86,7 +85,8 @@ extension CoreState {
         case .first where !step.isTimed: return .needsTime
         case .first, .read:
             let keys =
-                part.keyIndices ?? whole.keyIndices.filter { base.owner(of: request.arguments[$0]) == part.core }
+                part.keyIndices
+                ?? whole.keyIndices.filter { base.owner(of: request.arguments[$0]) == part.core }
             let room = part.charge?.account.room.bytes ?? .max
             part.images = planning.plan.read(
                 whole, keys: keys, replyRoom: room, on: &own.shard, effects: &own.effects)
@@ -130,11 +130,11 @@ extension CoreState {
             part.stores? += 1
         }
         if isJudged {
-            part.resultWindow = own.resultWindow(after: call.command, call.arguments, in: call.databaseOfResult)
+            part.resultWindow = own.resultWindow(
+                after: call.command, call.arguments, in: call.databaseOfResult)
         }
         return .done
     }
-
 
     /// All keys have been read: the origin decides what to write where. Returns how many parts write, or nil for another phase.
     mutating func decide(_ step: Step) -> Int? {
@@ -215,7 +215,9 @@ extension CoreState {
     private mutating func refuseMembers(of relay: RelayWork, with error: String) {
         for (index, asker) in relay.askers.enumerated() {
             let command = relay.batch.command(at: index)
-            if base.commands.profile(of: command).flags.contains(.write) { base.node.multiWrites.end(on: base.id) }
+            if base.commands.profile(of: command).flags.contains(.write) {
+                base.node.multiWrites.end(on: base.id)
+            }
             refuseWaiting(command, of: asker.client, ticket: asker.ticket, with: error)
         }
     }

@@ -23,7 +23,6 @@ extension CoreState {
 
     // MARK: The origin
 
-
     private mutating func follow(answer: Outcome, of step: Step) {
         var outcome = answer
         if step.stage.awaitsLastLock {
@@ -92,7 +91,6 @@ extension CoreState {
         arrive(step)
         if step.dependence == .alone || part.isLast { release(step) }
     }
-
 
     /// The step has got its keys here.
     private mutating func arrive(_ step: Step) {
@@ -167,7 +165,6 @@ extension CoreState {
 
     // MARK: A relay, whose sides need no origin between their phases
 
-
     private mutating func announceSide(of step: Step) {
         // The other side may start at once. So this core's earlier writes must be in the journal, and its invalidations on their way.
         own.publishEffects(base)
@@ -201,7 +198,8 @@ extension CoreState {
         var next = RelayBatch.Next.serveWaiters
         while next == .serveWaiters || next == .makeRoom {
             if next == .serveWaiters { own.recordExpired(of: part, base) }
-            var terms = RelayBatch.Terms(side: side, mayLeave: own.isUnobserved(base), cyclesMax: base.tuning.milliCycles)
+            var terms = RelayBatch.Terms(
+                side: side, mayLeave: own.isUnobserved(base), cyclesMax: base.tuning.milliCycles)
             if relay.batch.hasJudgedResults(on: side) {
                 // Between two members the batch's keys may be evicted too, since they may be all there are.
                 own.locks.setUnused(own.isOverMemory(base) && relay.batch.mayLoseKeys(on: side), part.place)
@@ -223,7 +221,9 @@ extension CoreState {
         // This core's notifications must reach a third core before the reply does.
         if base.coreCount > 2, !own.isUnobserved(base) { base.requestFence() }
         part.isLast = next != .travel
-        guard next == .finish else { return base.outbox.post(.step(.visit, step), to: step.parts[1 - side].core) }
+        guard next == .finish else {
+            return base.outbox.post(.step(.visit, step), to: step.parts[1 - side].core)
+        }
         base.tell(step, .release)
         base.outbox.post(.step(.answer(.done), step), to: step.origin)
     }

@@ -7,7 +7,9 @@ import Reactor
 extension CoreState {
     /// EXEC, the short way if there is one; nil if not.
     mutating func beginExec(_ index: ConnectionIndex) -> Progress? {
-        guard let transaction = clients.connections[index].transaction, !transaction.hasErrors else { return nil }
+        guard let transaction = clients.connections[index].transaction, !transaction.hasErrors else {
+            return nil
+        }
         if clients.connections[index].flags.contains(.tracking) {
             sendInvalidationsBeforeReply(to: clients.connections[index].socket)
             // They may have taken it over a limit.
@@ -16,12 +18,14 @@ extension CoreState {
         let staysHere = clients.hasLostPermissions(index, for: transaction, base)
         let isDivided = !staysHere && isDivisible(transaction)
         let verdict =
-            isDivided ? verdict(on: transaction, of: index) : clients.connections[index].order.isEmpty ? .now : .wait
+            isDivided
+            ? verdict(on: transaction, of: index) : clients.connections[index].order.isEmpty ? .now : .wait
         guard verdict != .wait else { return stopUntilAnswered(index) }
         if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
         if !clients.isPrimaryLink(index), let progress = admit(index, transaction) { return progress }
         if transaction.changesNode, !isChangingNode(index) { return beginNodeChange(index, transaction) }
-        if base.conditions.contains(.synchronous), transaction.mayWrite, let progress = holdReplyForReplicas(index)
+        if base.conditions.contains(.synchronous), transaction.mayWrite,
+            let progress = holdReplyForReplicas(index)
         {
             return progress
         }
@@ -49,7 +53,8 @@ extension CoreState {
             if transaction.needsMemory { needs.insert(.denyOOM) }
             if !needs.isEmpty, own.isOverMemory(base) {
                 demand.bytesOverLimit = transaction.commands.body.requests.byteCount
-                demand.groups = own.groupsWritten(by: 0..<transaction.count, in: transaction.commands.body, base)
+                demand.groups = own.groupsWritten(
+                    by: 0..<transaction.count, in: transaction.commands.body, base)
             }
             (demand.sender, demand.mayWriteAnyGroup) = (index, transaction.runsScripts)
         }
@@ -167,7 +172,9 @@ extension CoreState {
     /// - Parameter isInPlace: EXEC itself is being executed, and has got its keys without a message.
     mutating func continueExecuting(_ index: ConnectionIndex, isInPlace: Bool = false) -> Progress {
         // The script client executes too, but its script says when.
-        guard let transaction = clients.connections[index].transaction, let hold = clients.connections[index].heldLocks else {
+        guard let transaction = clients.connections[index].transaction,
+            let hold = clients.connections[index].heldLocks
+        else {
             return .stopAfter
         }
         base.statistics.cyclesMark = Cycles.now()
@@ -182,7 +189,8 @@ extension CoreState {
         let isAnswered = clients.connections[index].order.isEmpty
         guard
             isAnswered
-                || clients.connections[index].flags.isDisjoint(with: .hasDependencies) && hold.step?.hasBlock != true
+                || clients.connections[index].flags.isDisjoint(with: .hasDependencies)
+                    && hold.step?.hasBlock != true
         else {
             _ = stopUntilAnswered(index)
             return .stopAfter
@@ -206,11 +214,12 @@ extension CoreState {
                 rangeCount: next.argumentCount, command: next.command, hash: next.hash)
             guard execute(request, queued.arguments(of: next)) != .stopBefore else { return false }
             transaction.executed += 1
-            if mayYield, transaction.executed % 256 == 0, !base.slice.takeMore(at: Cycles.now()) { clients.putOff(index, &base) }
+            if mayYield, transaction.executed % 256 == 0, !base.slice.takeMore(at: Cycles.now()) {
+                clients.putOff(index, &base)
+            }
         }
         return false
     }
-
 
     /// - Parameter goesOn: the connection's next request may follow at once.
     private mutating func endExecuting(_ index: ConnectionIndex, goesOn: Bool) -> Progress {
@@ -236,7 +245,8 @@ extension CoreState {
     /// Frees the keys, on all cores. Those of an exclusive step stay locked until that ends.
     mutating func letGo(of hold: HeldLocks, isOnlyHere: Bool = false) {
         guard let step = hold.step.take() else { return }
-        let visitor = step.work.heldLocks === hold ? nil : exclusive.activeClient.map { clients.connections[$0].socket }
+        let visitor =
+            step.work.heldLocks === hold ? nil : exclusive.activeClient.map { clients.connections[$0].socket }
         // The reply to scripts that have only read must not wait for an AOF that may be failing.
         if hold.transaction?.flags.contains(.write) == true || hold.hasScriptWritten {
             noteWrite(of: visitor ?? step.client.socket)

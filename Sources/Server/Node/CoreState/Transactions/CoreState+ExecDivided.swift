@@ -15,13 +15,12 @@ extension CoreState {
             || own.mayDivideWrite(of: transaction.commands.body.requests.byteCount, storesValues: true, base)
     }
 
-
-
     /// When a divisible transaction may leave.
     mutating func verdict(on transaction: Transaction, of index: ConnectionIndex) -> Dependencies.Verdict {
         let flags = clients.connections[index].flags
         guard !clients.connections[index].order.isEmpty else { return .now }
-        guard clients.mayAwaitMore(index, base), !flags.contains(.awaitsWatch) || transaction.soleCore != nil else {
+        guard clients.mayAwaitMore(index, base), !flags.contains(.awaitsWatch) || transaction.soleCore != nil
+        else {
             return .wait
         }
         // No shard can refuse its share, so this core must see what the earlier requests have stored.
@@ -51,7 +50,8 @@ extension CoreState {
         clients.connections[index].lastCommand = StatIndex(.exec)
         let account = clients.replyAccount(index, base)?.forTransaction()
         let isBehindSteps = verdict == .behindSteps
-        let runsHere = sole == base.id && !isBehindSteps && !clients.connections[index].flags.contains(.inWave)
+        let runsHere =
+            sole == base.id && !isBehindSteps && !clients.connections[index].flags.contains(.inWave)
         if runsHere, !own.mustWait(transaction, base) {
             executeHere(transaction, index, account)
             return enforceLimits(index)
@@ -62,7 +62,8 @@ extension CoreState {
         let goesAlone =
             sole == nil
             ? canAbort || transaction.commands.body.requests.byteCount > ShardOwner.waveBytesMax
-            : runsHere || base.coreCount == 1 || account != nil || !transaction.fitsBatch || canAbort && isLocking
+            : runsHere || base.coreCount == 1 || account != nil || !transaction.fitsBatch
+                || canAbort && isLocking
         if goesAlone {
             let isDirect = sole != nil && (runsHere || sole != base.id && !isBehindSteps)
             return launchAlone(index, transaction, account, canAbort: canAbort, isDirect: isDirect)
@@ -120,7 +121,6 @@ extension CoreState {
     }
 
     // MARK: On the connection's core
-
 
     /// All of it is here, and nobody holds a key of it: no other core hears of it.
     private mutating func executeHere(
@@ -189,7 +189,8 @@ extension CoreState {
         } else {
             if !exec.asker.isShare { body.replies.array(count) }
             let time =
-                exec.asker.isShare ? RequestTime(now: base.now, lateMillis: body.lateMillisOfShares) : base.clock.time
+                exec.asker.isShare
+                ? RequestTime(now: base.now, lateMillis: body.lateMillisOfShares) : base.clock.time
             executeAsOne(at: time) { state in
                 for index in queued {
                     let (request, start) = (body.requests[index], body.replies.buffer.count)

@@ -16,7 +16,6 @@ extension CoreState {
         clients.connections[index].reply.ok()
     }
 
-
     /// DISCARD
     mutating func discard(_ index: ConnectionIndex) {
         guard clients.connections[index].flags.contains(.inTransaction) else {
@@ -36,7 +35,6 @@ extension CoreState {
         }
         clients.detachTransaction(index)
     }
-
 
     /// A request behind MULTI. Returns nil if it is one of those that are executed at once.
     mutating func queue(_ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments)
@@ -60,7 +58,8 @@ extension CoreState {
         case .exec: return beginExec(index)
         default:
             var call = Call(
-                command, arguments, hash: request.hash, database: clients.connections[index].database, now: base.now,
+                command, arguments, hash: request.hash, database: clients.connections[index].database,
+                now: base.now,
                 flags: callFlags(index).union(.holdsKeys))
             call.knownSlot = request.place.slot
             return enqueue(index, call, profile)
@@ -72,7 +71,8 @@ extension CoreState {
     {
         let transaction = clients.transaction(of: index, &base)
         let bytes = transaction.commands.body.requests.byteCount + call.arguments.bytes.byteCount
-        guard bytes <= min(base.tuning.queryBufferLimit, HopBatch.bytesMax) || clients.isPrimaryLink(index) else {
+        guard bytes <= min(base.tuning.queryBufferLimit, HopBatch.bytesMax) || clients.isPrimaryLink(index)
+        else {
             base.statistics.counters.queryBufferLimitDisconnections += 1
             requestClose(clients.connections[index].socket)
             return .stopAfter
@@ -112,7 +112,8 @@ extension CoreState {
         }
         // A primary's commands have been checked, and may include Valkey's CLUSTER FLUSHSLOT.
         if command.isContainer, !clients.isPrimaryLink(index) {
-            let call = Call(command, arguments, hash: .none, database: clients.connections[index].database, now: base.now)
+            let call = Call(
+                command, arguments, hash: .none, database: clients.connections[index].database, now: base.now)
             if refusesSubcommand(index, call) { return .goOn }
         }
         return nil

@@ -20,15 +20,21 @@ extension CoreState {
         }
         // What it has written before may still wait for a lock.
         let isBehind = !clients.connections[connection].order.isEmpty
-        if isBehind, !clients.mayAwaitMore(connection, base) || own.isLocked(call) { return stopUntilAnswered(connection) }
+        if isBehind, !clients.mayAwaitMore(connection, base) || own.isLocked(call) {
+            return stopUntilAnswered(connection)
+        }
         beginWatches(connection, call, isBehind: isBehind)
         clients.connections[connection].reply.ok()
         return .goOn
     }
 
     mutating func beginWatches(_ connection: ConnectionIndex, _ call: borrowing Call, isBehind: Bool) {
-        let (transaction, client) = (clients.transaction(of: connection, &base), clients.connections[connection].socket)
-        for index in transaction.watched.add(call, of: client, on: base.id, own.shard, owner: { base.owner(of: $0) }) {
+        let (transaction, client) = (
+            clients.transaction(of: connection, &base), clients.connections[connection].socket
+        )
+        for index in transaction.watched.add(
+            call, of: client, on: base.id, own.shard, owner: { base.owner(of: $0) })
+        {
             let watch = transaction.watched.watches[index]
             if watch.core == base.id {
                 begin(watch)
@@ -38,10 +44,10 @@ extension CoreState {
             base.statistics.counters.hops &+= 1
             clients.connections[connection].flags.insert(.awaitsWatch)
             base.outbox.request(
-                watch, ticket: clients.connections[connection].order.await(isWanted: false), isBehind: isBehind)
+                watch, ticket: clients.connections[connection].order.await(isWanted: false),
+                isBehind: isBehind)
         }
     }
-
 
     /// Whether a request reads nothing before the client's watches have begun. Otherwise a key could change between a read and a
     /// watch that the client has sent ahead of it.
@@ -77,9 +83,6 @@ extension CoreState {
         if !clients.connections[index].flags.contains(.executing) { forgetTransaction(index) }
         clients.connections[index].reply.ok()
     }
-
-
-
 
     /// On a core that holds keys of a transaction: whether none of its commands may run.
     mutating func isAborted(_ transaction: Transaction) -> Bool {

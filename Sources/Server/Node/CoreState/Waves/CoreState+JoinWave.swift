@@ -23,7 +23,8 @@ extension CoreState {
 
     /// From here on the connection's requests for this core's shard travel in the wave too.
     mutating func enterWave(_ index: ConnectionIndex) {
-        guard base.tuning.followsDependencies, clients.connections[index].flags.insert(.inWave).inserted else { return }
+        guard base.tuning.followsDependencies, clients.connections[index].flags.insert(.inWave).inserted
+        else { return }
         ordering.waves.members.append(clients.connections[index].socket)
     }
 
@@ -31,13 +32,14 @@ extension CoreState {
     @inline(__always)
     mutating func lane(to core: CoreID, of index: ConnectionIndex, isLocking: Bool = false) -> Outbox.Lane {
         if isLocking { return base.outbox.lockingLane(of: core) }
-        guard core == base.id, clients.connections[index].flags.contains(.inWave), base.tuning.ordersMultiShardCalls else {
+        guard core == base.id, clients.connections[index].flags.contains(.inWave),
+            base.tuning.ordersMultiShardCalls
+        else {
             return .init(core)
         }
         base.office.needsFence = true
         return base.outbox.ownLane
     }
-
 
     /// Whether a request travels in the `LockingWave`. With a journal, writes across cores do, and so do requests that follow a step.
     /// Without one, a write across cores does while a long script runs, because only a step can be refused with BUSY on all cores at once.
@@ -81,7 +83,8 @@ extension CoreState {
         } else {
             let account = clients.replyAccount(index, base)
             let client = (
-                clients.connections[index].socket, clients.awaitPlace(index, for: call), clients.connections[index].reply.version
+                clients.connections[index].socket, clients.awaitPlace(index, for: call),
+                clients.connections[index].reply.version
             )
             if isWrite { base.statistics.counters.multiShardCalls &+= 1 }
             let way: DividedWay = isLocking ? .locking : call.flags.contains(.holdsKeys) ? .held : .fenced
@@ -143,7 +146,9 @@ extension CoreState {
         part: Int, of call: borrowing Call, _ profile: CommandProfile, as request: inout HopRequest,
         in lane: Outbox.Lane
     ) {
-        guard ordering.split.isDivided else { return base.outbox[lane].requests.append(request, call.arguments) }
+        guard ordering.split.isDivided else {
+            return base.outbox[lane].requests.append(request, call.arguments)
+        }
         let first = ordering.split.firstKeyIndex(of: part)
         request.hash = first == Int(profile.keys.first) ? call.hash : own.shard.hash(call.arguments[first])
         ordering.split.copy(
@@ -160,7 +165,9 @@ extension CoreState {
         // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { base.node.multiWrites.begin(on: base.id) }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
-        if isFenced, base.tuning.ordersMultiShardCalls { (base.office.needsFence, base.office.hasTimedWave) = (true, true) }
+        if isFenced, base.tuning.ordersMultiShardCalls {
+            (base.office.needsFence, base.office.hasTimedWave) = (true, true)
+        }
         return wave
     }
 
@@ -229,7 +236,11 @@ extension CoreState {
         if let number = exec.shares.firstIndex(where: { $0.core == core }) {
             return (UInt16(number), exec.shares[number].lane)
         }
-        if core != base.id { base.statistics.counters.hops &+= 1 } else if !exec.isLocking { enterWave(index) }
+        if core != base.id {
+            base.statistics.counters.hops &+= 1
+        } else if !exec.isLocking {
+            enterWave(index)
+        }
         let lane = lane(to: core, of: index, isLocking: exec.isLocking)
         let asker = Asker.share(
             exec.client.socket, number: ordering.waves[exec.wave].addShare(), command: -1,

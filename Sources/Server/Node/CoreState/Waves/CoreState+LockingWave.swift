@@ -63,7 +63,8 @@ extension CoreState {
         guard !ordering.locking.isEmpty else { return }
         var wave = exchange(&ordering.locking, with: LockingWave())
         wave.number = ordering.waves.close(isLocking: true)
-        wave.awaitsAllLocks = wave.transaction != nil || !wave.isReplayed && !base.node.scripting.running.isEmpty
+        wave.awaitsAllLocks =
+            wave.transaction != nil || !wave.isReplayed && !base.node.scripting.running.isEmpty
         ordering.lockingKeys.removeAll()
         let step = Step(
             .wave(wave), flags: wave.isReplayed ? .replays : [], parts: base.outbox.takeLockingParts(),
@@ -93,7 +94,8 @@ extension CoreState {
         wave.awaitsAllLocks =
             isWrite && !wave.storesForNow
             && (profile.isForEveryShard
-                || call.flags.isDisjoint(with: [.holdsKeys, .replays]) && !base.node.scripting.running.isEmpty)
+                || call.flags.isDisjoint(with: [.holdsKeys, .replays])
+                    && !base.node.scripting.running.isEmpty)
         return Step(
             .wave(wave), flags: call.flags, parts: parts, isWrite: isWrite, origin: base.id, at: call.now,
             answering: client)
@@ -108,7 +110,8 @@ extension CoreState {
         guard phase == (step.isDoneInFirstPhase ? .first : .apply) else { return .done }
         let stopped =
             step.flags.contains(.holdsKeys)
-            ? base.clock.stop(at: step.time) : base.clock.stop(at: wave.isReplayed ? base.now : step.now(of: part))
+            ? base.clock.stop(at: step.time)
+            : base.clock.stop(at: wave.isReplayed ? base.now : step.now(of: part))
         batch.body.lateMillisOfShares = step.isDoneInFirstPhase ? 0 : step.time.lateMillis
         // A wave of one command may run on a borrowed shard.
         batch.body.mayPin = wave.command == nil
@@ -127,7 +130,9 @@ extension CoreState {
         if isLeftToOrigin, own.shard.changes != changes, command != .trimslots { part.changedBy = [0] }
         if isLeftToOrigin { stamp(batch.body, at: step.now(of: part)) }
         // One exchange, however many shards take part.
-        if command == .swapdb, base.id != step.origin, own.shard.changes != changes { own.shard.joinChanges() }
+        if command == .swapdb, base.id != step.origin, own.shard.changes != changes {
+            own.shard.joinChanges()
+        }
         return .done
     }
 
@@ -160,7 +165,8 @@ extension CoreState {
         repeatCommands(of: wave, step)
         guard own.journaling.spare.count > 0 else { return }
         base.node.journal.append(
-            own.journaling.spare.writer.buffer.bytes, for: step.audience, databases: own.journaling.spare.databases)
+            own.journaling.spare.writer.buffer.bytes, for: step.audience,
+            databases: own.journaling.spare.databases)
         base.noteLastWrite()
         own.journaling.spare.removeAll()
     }

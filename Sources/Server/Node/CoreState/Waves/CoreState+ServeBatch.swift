@@ -50,8 +50,6 @@ extension CoreState {
         }
     }
 
-
-
     /// False if a request is refused, or is set aside: then its reply comes later, in a batch of its own.
     @inline(__always)
     private mutating func mayRun(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool)
@@ -74,9 +72,6 @@ extension CoreState {
         case .watch(let watch, let isBehind): serve(watch, at: index, &body, mayWait: mayWait && isBehind)
         }
     }
-
-
-
 
     @inline(never)
     mutating func serveOne(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID) {
@@ -103,8 +98,6 @@ extension CoreState {
         if spent >= base.tuning.noteworthyCycles { base.noteSlow(spent, at: index, in: &body, of: origin) }
         if own.shard.awaited.hasWritten, !body.requests[index].flags.contains(.holdsKeys) { serveWaiters() }
     }
-
-
 
     /// Returns the cycles spent, and leaves pinned values in `shard.pins`.
     /// Takes the fields of the batch one by one, since a borrow of the request would keep its replies from being written.
