@@ -167,7 +167,7 @@ let package = Package(
 
         // The layers, bottom to top. Arrows point down only.
         module("Engine/Memory", ["CShims"]),
-        module("Engine/Wire"),
+        module("Engine/Wire", ["CShims"]),
         module("Engine/Reactor", ["CShims", containers]),
         module("Engine/CacheTables", ["Wire"]),
         module("Engine/Keyspace", ["CacheTables", "Memory"]),

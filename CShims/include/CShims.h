@@ -17,6 +17,7 @@
 #include "sockets.h"
 #include "cycles.h"
 #include "checksum.h"
+#include "slot.h"
 #include "kernels.h"
 #include "crash_report.h"
 

@@ -35,7 +35,7 @@ enum Rules {
         "Keyspace": ["CacheTables", "Glibc", "Memory", "Synchronization"],
         "Memory": ["CShims", "Glibc", "Synchronization"],
         "Reactor": ["BasicContainers", "CShims", "Glibc", "Synchronization"],
-        "Wire": ["Glibc"],
+        "Wire": ["CShims", "Glibc"],
         "ClusterProtocol": ["ReplicationProtocol", "Wire"],
         "Memcached": ["Wire"],
         "ReplicationProtocol": ["Wire"],
@@ -160,6 +160,8 @@ enum Rules {
     static let unsafeModules: Set<String> = ["Memory", "Reactor", "Keyspace", "TLS", "Scripting"]
     static let unsafeFiles: [String: String] = [
         "Wire/ByteBuffer.swift": "the one growable buffer under everything that is written",
+        "Wire/Slot.swift": "the checksum in C takes an address",
+        "Wire/RequestParser/RequestParser+Whole.swift": "loads from a range that has been checked once",
         "CoronetClient/Connections/Exchange.swift": "an unchecked continuation, which a lock hands out once",
         "Access/PasswordHash.swift": "OpenSSL's SHA-256 takes buffers",
         "Configuration/ConfigFiles.swift": "system calls that take paths and buffers",

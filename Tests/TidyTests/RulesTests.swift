@@ -93,7 +93,7 @@ import Testing
     @Test func unsafeInTheWrongRoom() {
         let line = "let x = unsafe base.load()"
         #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Commands/A.swift", line)]).count == 1)
-        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Wire/Slot.swift", line)]).count == 1)
+        #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Wire/Decimal.swift", line)]).count == 1)
         #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Wire/ByteBuffer.swift", line)]).isEmpty)
         #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Memory/A.swift", line)]).isEmpty)
         #expect(Rules.unsafeStaysInItsRooms([file("Sources/Engine/Commands/A.swift", "// unsafe")]).isEmpty)

@@ -1,3 +1,7 @@
+#if canImport(CShims)
+    public import CShims
+#endif
+
 /// A hash slot: keys are shared out among cores and machines by slot.
 ///
 /// The slot of a key is the CRC-16/XMODEM (polynomial 0x1021, initial value 0) of its hash tag, modulo 16384.
@@ -36,7 +40,20 @@
     @inlinable public static func < (left: Slot, right: Slot) -> Bool { left.rawValue < right.rawValue }
 
     /// The slot that `key` belongs to.
-    public static func of(key: RawSpan) -> Slot {
+    @inlinable public static func of(key: RawSpan) -> Slot {
+        #if canImport(CShims)
+            // Safe: it reads only the key's bytes.
+            let sum = unsafe key.withUnsafeBytes {
+                unsafe coronet_slot_checksum($0.baseAddress, key.byteCount)
+            }
+            if sum >= 0 { return Slot(UInt16(truncatingIfNeeded: sum) & 0x3FFF) }
+        #endif
+        return byTables(key)
+    }
+
+    /// The slot of a key, on any processor.
+    @usableFromInline @inline(never)
+    static func byTables(_ key: RawSpan) -> Slot {
         let brace = firstBrace(in: key)
         if brace < key.byteCount { return ofTagged(key, brace) }
         return Slot(checksum(key, 0, key.byteCount) & 0x3FFF)
