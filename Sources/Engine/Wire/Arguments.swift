@@ -34,8 +34,7 @@
         @inline(__always) @_lifetime(copy self)
         get {
             let range = ranges[index]
-            let start = Int(range.offset)
-            return bytes.extracting(start..<(start &+ Int(range.length)))
+            return bytes.part(at: range.offset, length: range.length)
         }
     }
 }

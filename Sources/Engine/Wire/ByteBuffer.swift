@@ -9,7 +9,7 @@ import Glibc
 ///             │ count bytes used │ room to grow │
 ///             └──────────────────┴──────────────┘ capacity
 ///
-/// This is the only file of Wire that may say `unsafe`; each use states why it holds. What they share:
+/// Each use of `unsafe` states why it holds. What they share:
 /// `base` is nil exactly while `capacity` is 0, and `0 <= count <= capacity` always.
 @safe public struct ByteBuffer: ~Copyable {
     @usableFromInline var base: UnsafeMutableRawPointer?
@@ -391,6 +391,15 @@ extension RawSpan {
             guard unsafe word.utf8Start[index] == lower else { return false }
         }
         return true
+    }
+
+    /// The bytes of an argument or request; traps outside the span.
+    @inlinable @inline(__always) @_lifetime(copy self)
+    package func part(at offset: UInt32, length: UInt32) -> RawSpan {
+        let end = Int(offset) &+ Int(length)
+        precondition(end <= byteCount, "a part lies inside its span")
+        // Safe: both numbers are unsigned, so the one check covers the start too.
+        return unsafe extracting(unchecked: Range(uncheckedBounds: (Int(offset), end)))
     }
 
     /// The bytes from `offset` on.

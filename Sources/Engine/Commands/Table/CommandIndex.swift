@@ -9,6 +9,8 @@ public struct CommandIndex: ~Copyable, Sendable {
 
     private let slots: [CommandID?]
     private let names: [PackedName]
+    /// The names of up to eight letters again, which take one comparison each. A place without a command ends a search.
+    @usableFromInline let shortNames: [(letters: UInt64, length: UInt32, id: CommandID?)]
     @usableFromInline let profiles: [CommandProfile]
 
     /// The index of all commands.
@@ -27,6 +29,16 @@ public struct CommandIndex: ~Copyable, Sendable {
             while slots[slot] != nil { slot = (slot + 1) & mask }
             slots[slot] = spec.id
         }
+        var short = [(letters: UInt64, length: UInt32, id: CommandID?)](
+            repeating: (0, 0, nil), count: Self.shortCount)
+        for spec in specs
+        where !hidden.contains(spec.id) && spec.name.utf8.count <= 8 && spec.name.allSatisfy(\.isLetter) {
+            let letters = Self.uppercased(spec.name.utf8.reversed().reduce(0) { $0 << 8 | UInt64($1) })
+            var place = Self.place(of: letters)
+            while short[place].id != nil { place = (place + 1) % Self.shortCount }
+            short[place] = (letters, UInt32(spec.name.utf8.count), spec.id)
+        }
+        shortNames = short
         self.slots = slots
         self.names = names
         profiles = specs.map(CommandProfile.init)
@@ -42,6 +54,32 @@ public struct CommandIndex: ~Copyable, Sendable {
         }
         return nil
     }
+
+    /// The command that a request names, as `find` would answer for its first argument.
+    @inlinable @inline(__always)
+    package func find(namedBy request: Arguments) -> CommandID? {
+        let name = request.ranges[0]
+        let end = Int(name.offset) &+ Int(name.length)
+        // One load that ends with the name. The bytes ahead of it are the request's header.
+        if name.length &- 1 < 8, end >= 8 {
+            let letters = Self.uppercased(request.bytes.word(at: end &- 8) &>> UInt64(64 &- 8 &* name.length))
+            var place = Self.place(of: letters)
+            while let id = shortNames[place].id {
+                if shortNames[place].letters == letters, shortNames[place].length == name.length { return id }
+                place = (place &+ 1) & (Self.shortCount &- 1)
+            }
+        }
+        return find(request[0])
+    }
+
+    @inlinable static var shortCount: Int { 512 }
+
+    @inlinable static func place(of letters: UInt64) -> Int {
+        Int(truncatingIfNeeded: (letters &* 0x9E37_79B9_7F4A_7C15) >> 55)
+    }
+
+    /// Changes other bytes too, but makes a letter of none of them.
+    @inlinable static func uppercased(_ word: UInt64) -> UInt64 { word & 0xDFDF_DFDF_DFDF_DFDF }
 
     /// The profile of a command.
     @inlinable public func profile(of id: CommandID) -> CommandProfile { profiles[Int(id.rawValue)] }

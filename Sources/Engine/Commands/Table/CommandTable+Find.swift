@@ -6,6 +6,9 @@ extension CommandTable {
         index.find(name)
     }
 
+    /// The command that a request names, or nil.
+    package static func find(namedBy request: Arguments) -> CommandID? { index.find(namedBy: request) }
+
     /// The subcommand of this name in any mix of cases, or nil.
     public static func findSubcommand(of container: CommandID, _ name: RawSpan) -> SubcommandID? {
         guard let packed = PackedName(name) else { return nil }

@@ -19,12 +19,10 @@
     }
 
     /// The hash of a key.
-    public func hash(_ key: RawSpan) -> KeyHash {
-        // Unsafe: the closure reads only key.byteCount bytes; loads overlap instead of running over.
-        unsafe key.withUnsafeBytes { bytes in
-            guard let base = bytes.baseAddress else { return finish(0, 0, 0) }
-            return unsafe hash(base, bytes.count)
-        }
+    @inline(__always) public func hash(_ key: RawSpan) -> KeyHash {
+        // Unsafe: only key.byteCount bytes are read; loads overlap instead of running over.
+        guard let base = unsafe key.start else { return finish(0, 0, 0) }
+        return unsafe hash(base, key.byteCount)
     }
 
     @inline(__always) func hash(_ base: UnsafeRawPointer, _ count: Int) -> KeyHash {
@@ -94,4 +92,9 @@
         x = (x ^ (x >> 29)) &* 0xA076_1D64_78BD_642F
         return (x ^ (x >> 32)) | 1
     }
+}
+
+extension RawSpan {
+    /// The address of the first byte, which is valid as long as the span is. A closure around its use would not be inlined.
+    @unsafe @inline(__always) var start: UnsafeRawPointer? { unsafe withUnsafeBytes { $0.baseAddress } }
 }

@@ -23,6 +23,13 @@ extension Shard {
         databases[index].table.prefetchBucket(hash, arena.addresses)
     }
 
+    /// `hash` and `prefetchBucket` in one call.
+    package func hashAndPrefetch(_ key: RawSpan, in index: DatabaseIndex) -> KeyHash {
+        let hash = hasher.hash(key)
+        databases[index].table.prefetchBucket(hash, arena.addresses)
+        return hash
+    }
+
     /// Asks for the entry's first lines.
     public func prefetchEntry(_ hash: KeyHash, in index: DatabaseIndex) {
         databases[index].table.prefetchEntry(hash, arena.addresses)

@@ -2,76 +2,97 @@
 // whatever it does not recognise it leaves to the general path, which starts from the first byte again.
 
 extension RequestParser {
-    /// Arguments a request on the fast path may have. Their ranges are reserved at once, so no more than those that
-    /// would fit in the bytes there are; and no more than anyone may send before authentication, unless authenticated.
-    @inline(__always)
-    private static func mostArguments(_ bytes: Int, _ limits: Limits) -> Int {
-        limits.isAuthenticated ? bytes / 6 : 10
-    }
+    /// The bytes of an empty argument, `$0\r\n\r\n`.
+    @inlinable static var argumentBytesMin: Int { 6 }
 
     /// The length of the request at the start of `bytes`, its ranges appended; 0 if it is for the general path.
     @inline(__always)
-    static func wholeRequest(
-        _ bytes: RawSpan, _ limits: Limits, _ ranges: inout [ArgumentRange]
+    static func wholeRequest(_ bytes: RawSpan, _ limits: Limits, _ ranges: inout [ArgumentRange]) -> Int {
+        let allowed = bytes.extracting(first: limits.wholeBytesMax)
+        // Ranges are reserved only for as many arguments as would fit in the bytes there are.
+        guard let (count, start) = number(behind: UInt8(ascii: "*"), at: 0, in: allowed), count > 0,
+            count &* argumentBytesMin <= allowed.byteCount
+        else { return 0 }
+        var length = 0
+        ranges.append(addingCapacity: count) { added in
+            length = arguments(count, from: start, in: allowed) { added.append($1) }
+            if length == 0 { added.removeAll() }
+        }
+        return length
+    }
+
+    /// Parses a request as `next` does between two requests, into ranges that exist already. Nil if it is for `next`.
+    /// - Parameters:
+    ///   - bytes: at most `Limits.wholeBytesMax`.
+    ///   - first: where its ranges go. Those from there on may be overwritten in any case.
+    @inlinable @inline(__always)
+    package static func wholeRequest(
+        _ bytes: RawSpan, into ranges: inout MutableSpan<ArgumentRange>, at first: Int
+    ) -> (length: Int, count: Int)? {
+        guard let (count, start) = number(behind: UInt8(ascii: "*"), at: 0, in: bytes), count > 0, first >= 0,
+            count <= ranges.count &- first
+        else { return nil }
+        // Safe: there is room for `count` ranges from `first` on.
+        let length = arguments(count, from: start, in: bytes) { unsafe ranges[unchecked: first &+ $0] = $1 }
+        return length > 0 ? (length, count) : nil
+    }
+
+    /// Hands on each argument with its number. Returns where the last one ends, or 0.
+    @inlinable @inline(__always)
+    static func arguments(
+        _ count: Int, from start: Int, in bytes: RawSpan, _ take: (Int, ArgumentRange) -> Void
     ) -> Int {
-        let end = bytes.byteCount
-        guard end >= 8 else { return 0 }
-        let (count, start) = number(bytes.word(at: 0), behind: UInt8(ascii: "*"))
-        // Without a number start is 0, and so is count.
-        guard count > 0, count <= mostArguments(end, limits) else { return 0 }
         var position = start
-        ranges.append(addingCapacity: count) { arguments in
-            while position < end {
-                // The eight bytes from here; at the end of the bytes fewer, with zeros behind.
-                let at = min(position, end &- 8)
-                let word = bytes.word(at: at) &>> UInt64(truncatingIfNeeded: 8 &* (position &- at))
-                let (length, header) = number(word, behind: UInt8(ascii: "$"))
-                let argument = position &+ header
-                let next = argument &+ length &+ 2
-                if header == 0 || next > end || length > limits.maxBulkLength { break }
-                arguments.append(
-                    ArgumentRange(
-                        offset: UInt32(truncatingIfNeeded: argument),
-                        length: UInt32(truncatingIfNeeded: length)))
-                position = next
-                if arguments.count == count {
-                    if position > limits.maxRequestLength { break }
-                    return
-                }
+        for index in 0..<count {
+            guard let (length, offset) = number(behind: UInt8(ascii: "$"), at: position, in: bytes) else {
+                return 0
             }
-            arguments.removeAll()
-            position = 0
+            take(
+                index,
+                ArgumentRange(
+                    offset: UInt32(truncatingIfNeeded: offset), length: UInt32(truncatingIfNeeded: length)))
+            position = offset &+ length &+ 2
         }
-        return position
+        return position <= bytes.byteCount ? position : 0
     }
 
-    /// The number between `mark` and CR in `word` and the bytes up to behind the LF; (0, 0) if there is none.
-    @inline(__always)
-    private static func number(_ word: UInt64, behind mark: UInt8) -> (value: Int, length: Int) {
-        guard UInt8(truncatingIfNeeded: word) == mark else { return (0, 0) }
-        let first = (word >> 8 & 0xFF) &- 0x30
-        guard first <= 9 else { return (0, 0) }
-        if word >> 16 & 0xFF == 0x0D { return (Int(truncatingIfNeeded: first), 4) }
-        let second = (word >> 16 & 0xFF) &- 0x30
-        // More than one digit must not start with a zero.
-        guard second <= 9, first > 0 else { return (0, 0) }
-        if word >> 24 & 0xFF == 0x0D { return (Int(truncatingIfNeeded: first &* 10 &+ second), 5) }
-        return longNumber(word)
+    /// The number of up to four digits between `mark` and CR, and where its line ends.
+    @inlinable @inline(__always)
+    static func number(behind mark: UInt8, at position: Int, in bytes: RawSpan) -> (value: Int, end: Int)? {
+        guard position <= bytes.byteCount &- argumentBytesMin else { return nil }
+        // Safe: no position is negative, and six bytes follow this one.
+        let head = unsafe UInt32(
+            littleEndian: bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: position, as: UInt32.self))
+        let digit = excess(of: head, over: 0x0A0D_3000 | UInt32(mark))
+        if digit <= 9 { return (digit, position &+ 4) }
+        // More than one digit must not start with a zero, so the least line is that of 10.
+        let both = excess(of: head, over: 0x0D30_3100 | UInt32(mark))
+        if both & 0xFF <= 8, both >> 8 <= 9 { return (10 &+ (both & 0xFF) &* 10 &+ both >> 8, position &+ 5) }
+        let three = excess(of: head, over: 0x3030_3100 | UInt32(mark))
+        guard three & 0xFF <= 8, three >> 8 & 0xFF <= 9, three >> 16 <= 9 else { return nil }
+        let value = 100 &+ (three & 0xFF) &* 100 &+ (three >> 8 & 0xFF) &* 10 &+ three >> 16
+        // Safe: these are the last two of the six.
+        let tail = unsafe UInt16(
+            littleEndian: bytes.unsafeLoadUnaligned(fromUncheckedByteOffset: position &+ 4, as: UInt16.self))
+        if tail == 0x0A0D { return (value, position &+ 6) }
+        let last = Int(tail &- 0x0D30)
+        return last <= 9 ? (value &* 10 &+ last, position &+ 7) : nil
     }
 
-    /// The same for the numbers of three and four digits that come here.
-    private static func longNumber(_ word: UInt64) -> (value: Int, length: Int) {
-        var value: UInt64 = 0
-        var length = 1
-        var rest = word >> 8
-        while length < 5 {
-            let digit = (rest & 0xFF) &- 0x30
-            guard digit <= 9 else { return (0, 0) }
-            value = value &* 10 &+ digit
-            rest >>= 8
-            length &+= 1
-            if rest & 0xFF == 0x0D { return (Int(truncatingIfNeeded: value), length &+ 2) }
-        }
-        return (0, 0)
+    /// By how much each byte of a line exceeds that of the least line of its length: the digits lowest, and the mark highest. So any
+    /// other byte that differs makes the number large.
+    @inlinable @inline(__always)
+    static func excess(of head: UInt32, over least: UInt32) -> Int {
+        let difference = head &- least
+        return Int(difference >> 8 | difference << 24)
+    }
+}
+
+extension RequestParser.Limits {
+    /// No request of up to so many bytes breaks a limit. Before authentication they are too few for an eleventh argument.
+    @inlinable package var wholeBytesMax: Int {
+        min(
+            maxBulkLength,
+            isAuthenticated ? maxRequestLength : min(maxRequestLength, 11 &* RequestParser.argumentBytesMin))
     }
 }

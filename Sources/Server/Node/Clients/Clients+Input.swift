@@ -44,9 +44,12 @@ extension Clients {
         bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
     }
 
-    /// Before a client has authenticated; and for what a primary has accepted, whatever the limits are here.
-    func specialLimits(_ index: ConnectionIndex) -> RequestParser.Limits {
-        connections[index].flags.contains(.primaryLink)
+    /// They are tight before a client has authenticated, and wide for what a primary has accepted.
+    @inline(__always)
+    func parserLimits(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> RequestParser.Limits {
+        let flags = connections[index].flags.intersection([.authenticated, .primaryLink])
+        if flags == .authenticated { return base.tuning.parserLimits }
+        return flags.contains(.primaryLink)
             ? RequestParser.Limits(maxBulkLength: 512 << 20) : .unauthenticated
     }
 

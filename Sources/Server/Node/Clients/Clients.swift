@@ -32,8 +32,8 @@ package struct Clients: ~Copyable {
     var zeroCopy: ZeroCopyReplies?
     var clientBudget = ClientBudget()
     package var heldReplies = HeldReplies()
-    /// Ranges of the inline request that was parsed last, in its parser's canonical form.
-    var inlineRanges: [ArgumentRange] = []
+    /// Ranges of the last request that took the parser's general path. Those of an inline request lie in its parser's canonical form.
+    var parsedRanges: [ArgumentRange] = []
     /// Bytes that a reply of another core has taken lately.
     var hopReplyBytes = 0
     var pacing = TurnPacing()

@@ -128,8 +128,9 @@ extension Core where Ring: ~Copyable {
         batch.sources.append(BatchSource(event, from: start, firstRequest: batch.requests.count))
         var base = start
         while base < count {
-            let outcome = state.parseOne(
-                index, ring.bytes(of: buffer, count: count).from(base), at: base, into: &batch)
+            let outcome = state.parse(
+                index, ring.bytes(of: buffer, count: count).from(base), at: base,
+                isSingle: state.clients.mustParseSingly(index), into: &batch)
             switch outcome {
             case .request(let length):
                 base += length
@@ -178,7 +179,8 @@ extension Core where Ring: ~Copyable {
         var base = state.clients.connections[index].queryBuffer.moveOut(to: &buffered)
         var isComplete = true
         while isComplete, base < buffered.count {
-            let outcome = state.parseOne(index, buffered.bytes.from(base), at: base, into: &batch)
+            let outcome = state.parse(
+                index, buffered.bytes.from(base), at: base, isSingle: true, into: &batch)
             switch outcome {
             case .request(let length):
                 base += length

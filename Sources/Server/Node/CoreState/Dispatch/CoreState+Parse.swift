@@ -1,3 +1,4 @@
+import BasicContainers
 import Buffers
 import Commands
 import Hooks
@@ -5,31 +6,46 @@ import Keyspace
 import Wire
 
 extension CoreState {
-    /// Parses one request of a connection and puts it into the batch, with its table lines on their way.
+    /// Parses requests of a connection and puts them into the batch, with their table lines on their way.
     ///
     /// - Parameters:
-    ///   - rest: the bytes from the request's first one on.
+    ///   - rest: the bytes from the first request's first one on.
     ///   - start: where `rest` starts in the source.
-    @inline(__always)
-    mutating func parseOne(
+    ///   - isSingle: only one is parsed. Otherwise the outcome's length may be that of as many as fill the batch.
+    @inline(never)
+    mutating func parse(
+        _ index: ConnectionIndex, _ rest: RawSpan, at start: Int, isSingle: Bool,
+        into batch: inout RequestBatch
+    ) -> RequestParser.Outcome {
+        let allowed = rest.extracting(first: clients.parserLimits(index, base).wholeBytesMax)
+        let (database, countMax) = (
+            clients.connections[index].database, isSingle ? 0 : RequestBatch.requestsMax
+        )
+        var parsed = 0
+        if !clients.connections[index].parser.isAmidRequest {
+            repeat {
+                let bytes = allowed.from(parsed)
+                guard let (length, count) = batch.parseWhole(bytes) else { break }
+                append(
+                    index, bytes, at: start &+ parsed, length: length, argumentCount: count, in: database,
+                    to: &batch)
+                parsed &+= length
+            } while batch.requests.count < countMax && parsed < allowed.byteCount
+        }
+        return parsed > 0 ? .request(length: parsed) : parseUnusual(index, rest, at: start, into: &batch)
+    }
+
+    /// A request that is incomplete, large, inline or broken. An inline one stays out of the batch until what came before it is executed.
+    @inline(never)
+    private mutating func parseUnusual(
         _ index: ConnectionIndex, _ rest: RawSpan, at start: Int, into batch: inout RequestBatch
     ) -> RequestParser.Outcome {
-        let firstRange = batch.ranges.count
-        let isOrdinary =
-            clients.connections[index].flags.intersection([.authenticated, .primaryLink]) == .authenticated
-        let limits = isOrdinary ? base.tuning.parserLimits : clients.specialLimits(index)
-        let outcome = clients.connections[index].parser.next(rest, limits: limits, appendingTo: &batch.ranges)
-        switch outcome {
-        case .request(let length):
-            append(index, rest.extracting(0..<length), start, firstRange, &batch)
-        case .inlineRequest:
-            // Its ranges lie in the parser's canonical form, not in these bytes: it stays out of the batch until
-            // what came before it is executed.
-            clients.inlineRanges.removeAll(keepingCapacity: clients.inlineRanges.capacity <= 64)
-            clients.inlineRanges.append(contentsOf: batch.ranges[firstRange...])
-            batch.ranges.removeSubrange(firstRange...)
-        case .incomplete, .failure:
-            break
+        if !clients.parsedRanges.isEmpty { clients.parsedRanges.removeAll() }
+        let limits = clients.parserLimits(index, base)
+        let outcome = clients.connections[index].parser.next(
+            rest, limits: limits, appendingTo: &clients.parsedRanges)
+        if case .request(let length) = outcome {
+            appendParsed(index, rest.extracting(0..<length), at: start, to: &batch)
         }
         return outcome
     }
@@ -37,37 +53,66 @@ extension CoreState {
     /// Puts the inline request that was parsed last into the batch, which holds no other; its bytes are `form`.
     mutating func admitInline(_ index: ConnectionIndex, _ form: RawSpan, into batch: inout RequestBatch) {
         precondition(batch.requests.isEmpty, "an inline request shares a batch with requests of other bytes")
-        batch.ranges.append(contentsOf: clients.inlineRanges)
-        append(index, form, 0, batch.ranges.count - clients.inlineRanges.count, &batch)
+        appendParsed(index, form, at: 0, to: &batch)
+    }
+
+    private mutating func appendParsed(
+        _ index: ConnectionIndex, _ bytes: RawSpan, at start: Int, to batch: inout RequestBatch
+    ) {
+        batch.copy(clients.parsedRanges)
+        append(
+            index, bytes, at: start, length: bytes.byteCount, argumentCount: clients.parsedRanges.count,
+            in: clients.connections[index].database, to: &batch)
+        clients.parsedRanges.removeAll(keepingCapacity: clients.parsedRanges.capacity <= 4096)
+    }
+
+    /// The request's ranges lie behind those that the batch has in use.
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    private func append(
+        _ index: ConnectionIndex, _ bytes: RawSpan, at start: Int, length: Int, argumentCount count: Int,
+        in database: DatabaseIndex,
+        to batch: inout RequestBatch
+    ) {
+        let firstRange = batch.rangeCount
+        batch.rangeCount &+= count
+        var request = PendingRequest(
+            connection: index, base: UInt32(truncatingIfNeeded: start),
+            length: UInt32(truncatingIfNeeded: length),
+            firstRange: UInt32(truncatingIfNeeded: firstRange), rangeCount: UInt32(truncatingIfNeeded: count),
+            command: nil, hash: .none)
+        if count > 0 {
+            locate(
+                &request,
+                Arguments(
+                    bytes: bytes, ranges: batch.ranges.span.extracting(firstRange..<firstRange &+ count)),
+                in: database)
+        }
+        batch.requests.append(request)
     }
 
     /// Looks the command up, and finds the hash and the slot of its first key. Starts to fetch the bucket of a key of this core.
-    @inline(__always)
-    private mutating func append(
-        _ index: ConnectionIndex, _ bytes: RawSpan, _ start: Int, _ firstRange: Int,
-        _ batch: inout RequestBatch
-    ) {
-        let count = batch.ranges.count - firstRange
-        let command = count > 0 ? base.commands.find(batch.argument(firstRange, in: bytes)) : nil
-        var (hash, place) = (KeyHash.none, KeyPlace(isLocal: false))
-        if let command {
-            let first = Int(base.commands.profile(of: command).keys.first)
-            if first > 0, first < count {
-                let key = batch.argument(firstRange + first, in: bytes)
-                (hash, place) = (own.shard.hash(key), KeyPlace(isLocal: true))
-                if base.coreCount > 1 {
-                    let slot = Slot.of(key: key)
-                    place = KeyPlace(slot, isLocal: base.owner(of: slot) == base.id)
-                }
-                if place.isLocal { own.shard.prefetchBucket(hash, in: clients.connections[index].database) }
-            }
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    func locate(_ request: inout PendingRequest, _ arguments: Arguments, in database: DatabaseIndex) {
+        guard let command = base.commands.find(namedBy: arguments) else { return }
+        request.command = command
+        let first = Int(base.commands.profile(of: command).keys.first)
+        guard first > 0, first < arguments.count else { return }
+        let key = arguments[first]
+        request.place = KeyPlace(isLocal: true)
+        if base.coreCount > 1 {
+            let slot = Slot.of(key: key)
+            request.place = KeyPlace(slot, isLocal: base.owner(of: slot) == base.id)
         }
-        let request = PendingRequest(
-            connection: index, base: UInt32(truncatingIfNeeded: start),
-            length: UInt32(truncatingIfNeeded: bytes.byteCount),
-            firstRange: UInt32(truncatingIfNeeded: firstRange),
-            rangeCount: UInt32(truncatingIfNeeded: count), command: command, place: place, hash: hash)
-        batch.requests.append(request)
+        request.hash =
+            request.place.isLocal ? own.shard.hashAndPrefetch(key, in: database) : own.shard.hash(key)
     }
 }
 

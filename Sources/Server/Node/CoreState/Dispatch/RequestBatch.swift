@@ -1,3 +1,4 @@
+import BasicContainers
 import Buffers
 import Commands
 import Hooks
@@ -12,38 +13,45 @@ struct RequestBatch: ~Copyable {
     /// Requests after which a batch is executed even though more are there: enough to overlap memory latency, few
     /// enough that their table lines are still in the first-level cache when they are executed.
     static let requestsMax = 64
-    /// Ranges after which they are cleared: as many as lie in 4 KiB.
-    private static let rangesMax = 512
+    /// Ranges that there is always room for, and the most that stay after a batch.
+    private static var rangesKept: (min: Int, max: Int) { (4096, 1 << 16) }
 
     var requests = ReusedList<PendingRequest>()
-    /// Those of earlier batches may lie before them: clearing an array costs a call, and a turn of one request would
-    /// clear two numbers.
-    var ranges: [ArgumentRange] = []
+    /// The first `rangeCount` are in use.
+    var ranges = UniqueArray<ArgumentRange>()
+    var rangeCount = 0
     var sources = ReusedList<BatchSource>()
 
     init() {
         requests.reserveCapacity(Self.requestsMax + 1)
-        ranges.reserveCapacity(1024)
+        resetRanges()
         sources.reserveCapacity(1024)
     }
 
     var isFull: Bool { requests.count >= Self.requestsMax }
 
     /// The arguments of a request whose source's bytes are `bytes`.
-    @_lifetime(copy bytes, borrow self)
+    @inline(__always) @_lifetime(copy bytes, borrow self)
     borrowing func arguments(of request: PendingRequest, in bytes: RawSpan) -> Arguments {
-        let start = Int(request.base)
         let first = Int(request.firstRange)
         return Arguments(
-            bytes: bytes.extracting(start..<(start + Int(request.length))),
+            bytes: bytes.part(at: request.base, length: request.length),
             ranges: ranges.span.extracting(first..<(first + Int(request.rangeCount))))
     }
 
-    /// The argument whose range is at `range`, of a request whose bytes are `bytes`.
-    @inline(__always) @_lifetime(copy bytes)
-    func argument(_ range: Int, in bytes: RawSpan) -> RawSpan {
-        let range = ranges[range]
-        return bytes.extracting(Int(range.offset)..<(Int(range.offset) + Int(range.length)))
+    /// Parses a request that is whole and usual, and puts its ranges behind those in use.
+    @inline(__always)
+    mutating func parseWhole(_ bytes: RawSpan) -> (length: Int, count: Int)? {
+        let first = rangeCount
+        var all = ranges.mutableSpan
+        return RequestParser.wholeRequest(bytes, into: &all, at: first)
+    }
+
+    /// Puts a request's ranges behind those in use.
+    mutating func copy(_ parsed: [ArgumentRange]) {
+        for (place, range) in zip(rangeCount..., parsed) {
+            if place < ranges.count { ranges[place] = range } else { ranges.append(range) }
+        }
     }
 
     /// Where the last request of a source ends.
@@ -69,7 +77,8 @@ struct RequestBatch: ~Copyable {
     /// Forgets the requests, keeps the sources.
     mutating func removeAllRequests() {
         requests.removeAll()
-        clearRanges()
+        rangeCount = 0
+        if ranges.count > Self.rangesKept.max { resetRanges() }
     }
 
     mutating func removeAll() {
@@ -77,9 +86,8 @@ struct RequestBatch: ~Copyable {
         sources.removeAll()
     }
 
-    /// Once there are many. All the memory of a request that had very many goes.
-    private mutating func clearRanges() {
-        guard ranges.count >= Self.rangesMax else { return }
-        ranges.removeAll(keepingCapacity: ranges.capacity <= 1 << 16)
+    @inline(never)
+    private mutating func resetRanges() {
+        ranges = UniqueArray(repeating: ArgumentRange(offset: 0, length: 0), count: Self.rangesKept.min)
     }
 }
