@@ -64,6 +64,19 @@ static inline int coronet_equal(const void *a, const void *b, size_t count) {
     return 1;
 }
 
+// Why: a call, even one that is not taken, makes the search of a bucket save its registers. The loads overlap.
+static inline __attribute__((always_inline)) int coronet_equal_without_call(const void *a, const void *b, size_t count) {
+    const uint8_t *x = (const uint8_t *)a, *y = (const uint8_t *)b;
+    if (count >= 16) {
+        for (size_t at = count; at > 16; at -= 16)
+            if (__builtin_memcmp(x + at - 16, y + at - 16, 16) != 0) return 0;
+        return __builtin_memcmp(x, y, 16) == 0;
+    }
+    if (count >= 8) return __builtin_memcmp(x, y, 8) == 0 && __builtin_memcmp(x + count - 8, y + count - 8, 8) == 0;
+    if (count >= 4) return __builtin_memcmp(x, y, 4) == 0 && __builtin_memcmp(x + count - 4, y + count - 4, 4) == 0;
+    return count == 0 || (x[0] == y[0] && x[count / 2] == y[count / 2] && x[count - 1] == y[count - 1]);
+}
+
 // Why: mbind takes the nodes as a mask of many words, which C has on its stack in one line. Asks for pages of one NUMA
 // node; a hint, so a refusal (no NUMA, a container's filter) is answered and ignored by the caller.
 static inline int coronet_prefer_node(void *address, size_t count, int node) {

@@ -31,8 +31,13 @@ extension Executor {
         shard.observe(call)
         do throws(CommandError) {
             guard case .get = call.command else { return try getWithNumber(call, on: &shard, reply: &reply) }
-            if let id = try shard.readString(call) { return reply.value(of: id, in: &shard, mayPin: true) }
-            reply.null()
+            guard let id = shard.read(call) else {
+                reply.null()
+                return nil
+            }
+            if reply.shortString(of: id, in: shard) { return nil }
+            guard shard.kind(of: id) == .string else { throw .wrongKind }
+            return reply.value(of: id, in: &shard, mayPin: true)
         } catch {
             error.write(for: call, reply: &reply)
         }
@@ -64,8 +69,17 @@ extension ReplyWriter {
     /// Writes one value of an MGET, or that of a GET in a transaction.
     @inline(__always)
     mutating func stringOrNull(_ found: EntryID?, in shard: inout Shard) {
+        if let id = found, shortString(of: id, in: shard) { return }
         guard let id = found, shard.kind(of: id) == .string else { return null() }
         if let pin = value(of: id, in: &shard, mayPin: shard.pins != nil) { place(pin, of: &shard) }
+    }
+
+    /// Writes the usual value, or returns false: see `Shard.shortString`.
+    @inline(__always)
+    fileprivate mutating func shortString(of id: EntryID, in shard: borrowing Shard) -> Bool {
+        guard let value = shard.shortString(of: id) else { return false }
+        bulk(value)
+        return true
     }
 
     /// Notes a pin whose frame has just been written. Its bytes count against the limit.

@@ -28,4 +28,10 @@ public enum Bytes {
     public static func equal(_ a: UnsafeRawPointer, _ b: UnsafeRawPointer, _ count: Int) -> Bool {
         unsafe coronet_equal(a, b, count) != 0
     }
+
+    /// Whether two runs of up to a few hundred bytes are equal. It calls nothing.
+    @inlinable @inline(__always) @unsafe
+    package static func equalShort(_ a: UnsafeRawPointer, _ b: UnsafeRawPointer, _ count: Int) -> Bool {
+        unsafe coronet_equal_without_call(a, b, count) != 0
+    }
 }

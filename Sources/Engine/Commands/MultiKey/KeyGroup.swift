@@ -23,9 +23,12 @@ struct KeyGroup {
         let count = min(Self.countMax, max(0, (call.arguments.count - first + step - 1) / step))
         var hashes = [16 of KeyHash](repeating: call.hash)
         for place in 0..<count {
-            let index = first + place * step
-            if index > 1 { hashes[place] = shard.hash(call.arguments[index]) }
-            shard.prefetchBucket(hashes[place], in: call.database)
+            let index = first &+ place &* step
+            if index > 1 {
+                hashes[place] = shard.hashAndPrefetch(call.arguments[index], in: call.database)
+            } else {
+                shard.prefetchBucket(call.hash, in: call.database)
+            }
         }
         ahead = shard.lookahead
         for place in 0..<min(ahead.entry, count) { shard.prefetchEntry(hashes[place], in: call.database) }
@@ -48,7 +51,7 @@ struct KeyGroup {
     }
 
     /// Which argument one of its keys is.
-    @inline(__always) func index(_ place: Int) -> Int { first + place * step }
+    @inline(__always) func index(_ place: Int) -> Int { first &+ place &* step }
 }
 
 extension Call {

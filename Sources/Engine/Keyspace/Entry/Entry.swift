@@ -66,7 +66,7 @@ import Memory
         @inline(__always) get {
             let header = header
             if !header.isLong {
-                let start = header.keyOffset &+ header.shortKeyLength
+                let start = header.shortKeyOffset &+ header.shortKeyLength
                 return unsafe Range(uncheckedBounds: (start, start &+ header.shortValueLength))
             }
             let length = valueLength(header)
@@ -94,6 +94,13 @@ import Memory
         let header = header
         if keyLength(header) != count { return false }
         return unsafe Bytes.equal(base + header.keyOffset, key, count)
+    }
+
+    /// `hasKey`, but false for a long entry.
+    @inline(__always) func hasShortKey(_ key: UnsafeRawPointer, _ count: Int) -> Bool {
+        let header = header
+        guard !header.isLong, header.shortKeyLength == count else { return false }
+        return unsafe Bytes.equalShort(base + header.shortKeyOffset, key, count)
     }
 
     /// Writes the header, and the lengths where they need their own word. Key, value, expiry and version

@@ -52,7 +52,10 @@ struct EntryHeader {
         get { Encoding(rawValue: UInt8(truncatingIfNeeded: word) & 15) ?? .raw }
         set { word = word & ~15 | UInt64(newValue.rawValue) }
     }
-    var kind: ValueKind { ValueKind(rawValue: UInt8(truncatingIfNeeded: word >> 4) & 15) ?? .string }
+    @inline(__always) var kind: ValueKind {
+        ValueKind(rawValue: UInt8(truncatingIfNeeded: word >> 4) & 15) ?? .string
+    }
+    var isString: Bool { word & 0xF0 == 0 }
     var flags: UInt8 {
         get { UInt8(truncatingIfNeeded: word >> 8) }
         set { word = word & ~(0xFF << 8) | UInt64(newValue) << 8 }
@@ -72,6 +75,11 @@ struct EntryHeader {
 
     /// Where the key starts: after the header and the words the flags ask for.
     var keyOffset: Int { EntryHeader.keyOffset(flags: flags) }
+
+    /// `keyOffset` of an entry that is not long. The constant is a table of how many of the other three flags are set, in two bits each.
+    @inline(__always) var shortKeyOffset: Int {
+        8 &+ Int(truncatingIfNeeded: 0x748_0000_04A0 &>> (word >> 7 & 0x26) & 24 as UInt64)
+    }
 
     static func keyOffset(flags: UInt8) -> Int {
         let f = Int(flags)

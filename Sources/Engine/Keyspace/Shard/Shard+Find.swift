@@ -43,11 +43,8 @@ extension Shard {
     /// The entry with this key, also when its time is over and it only has not been removed yet.
     @inline(__always) public func locate(_ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID?
     {
-        // Unsafe: the key's bytes are read within the closure only; a nil base is an empty key, for which no byte
-        // is read, so any address does.
-        unsafe key.withUnsafeBytes { bytes in
-            let base = unsafe bytes.baseAddress ?? UnsafeRawPointer(arena.addresses.address(of: .none))
-            return unsafe databases[index].table.find(base, bytes.count, hash, arena.addresses)
-        }
+        // Unsafe: a key without an address is empty, so no byte of it is read, and any address does.
+        let base = unsafe key.start ?? UnsafeRawPointer(arena.addresses.address(of: .none))
+        return unsafe databases[index].table.find(base, key.byteCount, hash, arena.addresses)
     }
 }

@@ -21,6 +21,9 @@ extension Shard {
         guard let old else {
             return insert(key, hash, database, value, encoding, expiry, at: now)
         }
+        if overwriteInPlace(old, database, value, encoding, expiry, at: now, touching: touching) {
+            return old
+        }
         return overwrite(old, key, hash, database, value, encoding, expiry, at: now, touching: touching)
     }
 
@@ -30,7 +33,7 @@ extension Shard {
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis
     ) -> EntryID? {
         guard let old = locate(key, hash, in: index) else { return nil }
-        guard isExpired(old, at: now) else { return old }
+        guard isExpired(Entry(old.handle, arena.addresses), at: now) else { return old }
         expire(old, index.number)
         return nil
     }
@@ -113,6 +116,41 @@ extension Shard {
         return block
     }
 
+    /// What `overwrite` does if only the value and the deadline change, the block fits, and nothing else follows the write. False otherwise.
+    @inline(__always)
+    private mutating func overwriteInPlace(
+        _ id: EntryID, _ database: Int, _ value: RawSpan, _ encoding: Encoding, _ expiry: UnixMillis?,
+        at now: UnixMillis, touching: Bool
+    ) -> Bool {
+        let entry = Entry(id.handle, arena.addresses)
+        let (old, flags) = (entry.header, expiry == nil ? 0 : EntryHeader.expiring)
+        let words = EntryHeader.expiring | EntryHeader.versioned | EntryHeader.long | EntryHeader.tagged
+        guard old.flags & words == flags, !old.mayHoldReferences,
+            snapshot.number | observation.copied.count == 0,
+            tagging.newListBytes == 0, !ledger.isOn
+        else { return false }
+        let offset = EntryHeader.keyOffset(flags: flags) &+ old.shortKeyLength
+        guard
+            value.byteCount == old.shortValueLength
+                || value.byteCount <= EntryHeader.shortValueMax
+                    && arena.blockBytes(for: offset &+ value.byteCount)
+                        == arena.blockBytes(for: offset &+ old.shortValueLength)
+        else { return false }
+        if let expiry {
+            reschedule(id, expiry, database)
+            entry.expiry = expiry
+        }
+        entry.header = EntryHeader(
+            kind: .string, encoding: encoding, flags: flags | newFlags & EntryHeader.own,
+            clock: clockOfOverwritten(old.clock, at: now, touching: touching),
+            keyLength: old.shortKeyLength, valueLength: value.byteCount)
+        changes &+= 1
+        eviction.newest = id.handle
+        unsafe entry.fill(value, at: offset)
+        return true
+    }
+
+    @inline(never)
     private mutating func overwrite(
         _ id: EntryID, _ key: RawSpan, _ hash: KeyHash, _ database: Int, _ value: RawSpan,
         _ encoding: Encoding, _ expiry: UnixMillis?, at now: UnixMillis, touching: Bool

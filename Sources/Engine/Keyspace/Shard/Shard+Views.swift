@@ -18,10 +18,24 @@ extension Shard {
         let entry = entry(id)
         let header = entry.header
         var value = ByteRun(
-            unsafe Address(entry.base) + (header.keyOffset &+ header.shortKeyLength), header.shortValueLength)
+            unsafe Address(entry.base) + (header.shortKeyOffset &+ header.shortKeyLength),
+            header.shortValueLength)
         if !header.isShortAndPlain { value = plainValue(of: entry, id) }
         let bytes = unsafe value.buffer
         return unsafe _overrideLifetime(RawSpan(_unsafeBytes: bytes), borrowing: self)
+    }
+
+    /// The value of an entry that has just been found, if that is a string below 64 KiB that is kept as it is.
+    @_lifetime(borrow self)
+    package func shortString(of id: EntryID) -> RawSpan? {
+        assert(Table.holds(id, arena.addresses), "an entry was used after it moved or was removed")
+        let entry = Entry(id.handle, arena.addresses)
+        let header = entry.header
+        guard header.isString, header.isShortAndPlain else { return nil }
+        // Unsafe: the bytes are the entry's, which stays where it is as long as the shard is borrowed.
+        let start = unsafe entry.base + (header.shortKeyOffset &+ header.shortKeyLength)
+        return unsafe _overrideLifetime(
+            RawSpan(_unsafeStart: start, byteCount: header.shortValueLength), borrowing: self)
     }
 
     /// The entry's value, to be changed in place without changing its length. Counts as a write: the version changes.
@@ -94,7 +108,7 @@ extension Shard {
     /// Whether the entry's time is over, or one of its tags has been invalidated.
     public func isExpired(_ id: EntryID, at now: UnixMillis) -> Bool { isExpired(entry(id), at: now) }
 
-    func isExpired(_ entry: Entry, at now: UnixMillis) -> Bool {
+    @inline(__always) func isExpired(_ entry: Entry, at now: UnixMillis) -> Bool {
         let header = entry.header
         return header.isExpiring && entry.expiry < now && !isReplaying || isInvalidated(entry, header)
     }

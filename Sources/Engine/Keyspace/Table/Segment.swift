@@ -91,6 +91,6 @@ extension KeyHash {
 
     /// The top `depth` bits.
     @inline(__always) func prefix(_ depth: Int) -> Int {
-        Int(truncatingIfNeeded: (rawValue >> 1) &>> UInt64(63 &- depth))
+        Int(truncatingIfNeeded: (rawValue >> 1) &>> UInt64(truncatingIfNeeded: ~depth & 63))
     }
 }

@@ -10,27 +10,27 @@ extension Table {
         let home = hash.home
         let fingerprint = hash.fingerprint
         let bucket = segment.bucket(home)
-        var matches = bucket.match(fingerprint)
-        while matches != 0 {
+        let matches = bucket.match(fingerprint)
+        if _fastPath(matches != 0) {
             let slot = matches.trailingZeroBitCount
             let entry = bucket.handle(slot)
-            if unsafe Entry(entry, addresses).hasKey(key, length) {
+            if _fastPath(unsafe Entry(entry, addresses).hasShortKey(key, length)) {
                 return EntryID(handle: entry, segment: handle, bucket: home, slot: slot)
             }
-            matches &= matches &- 1
+        } else if bucket.overflow >> 10 == 0 {
+            return nil
         }
-        if bucket.overflow >> 10 == 0 { return nil }
-        return unsafe findBeyond(home, key, length, hash, handle, addresses)
+        return unsafe Self.search(key, length, hash, handle, addresses)
     }
 
-    /// The bucket after the home, then the stash.
+    /// For a key that is not the first match of its home: the home, the bucket after it, then the stash.
     @inline(never)
-    private func findBeyond(
-        _ home: Int, _ key: UnsafeRawPointer, _ length: Int, _ hash: KeyHash, _ handle: Handle,
-        _ addresses: AddressMap
+    private static func search(
+        _ key: UnsafeRawPointer, _ length: Int, _ hash: KeyHash, _ handle: Handle, _ addresses: AddressMap
     ) -> EntryID? {
-        let segment = Segment(handle, addresses)
-        let bucket = segment.bucket(home)
+        let home = hash.home
+        if let found = unsafe probe(home, key, length, hash, handle, addresses) { return found }
+        let bucket = Segment(handle, addresses).bucket(home)
         if bucket.spilled > 0 {
             let index = Segment.next(home)
             if let found = unsafe probe(index, key, length, hash, handle, addresses) { return found }
@@ -43,7 +43,7 @@ extension Table {
         return nil
     }
 
-    private func probe(
+    private static func probe(
         _ index: Int, _ key: UnsafeRawPointer, _ length: Int, _ hash: KeyHash, _ handle: Handle,
         _ addresses: AddressMap
     ) -> EntryID? {
