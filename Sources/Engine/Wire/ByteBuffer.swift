@@ -184,10 +184,17 @@ import Glibc
 
     /// Appends a copy of `bytes`.
     @inlinable public mutating func append(_ bytes: RawSpan) {
-        let length = bytes.byteCount
-        reserve(length)
-        copy(bytes, to: count)
-        advance(by: length)
+        guard bytes.byteCount <= room &- used else { return appendGrowing(bytes) }
+        // The copy comes last, so that no register has to be saved around it.
+        advance(by: bytes.byteCount)
+        copy(bytes, to: used &- bytes.byteCount)
+    }
+
+    @usableFromInline @inline(never)
+    mutating func appendGrowing(_ bytes: RawSpan) {
+        grow(by: bytes.byteCount)
+        copy(bytes, to: used)
+        advance(by: bytes.byteCount)
     }
 
     /// Appends the text of a literal.
@@ -229,13 +236,27 @@ import Glibc
     @inline(__always)
     @inlinable public mutating func append(word: UInt64, length: Int, lineBody body: RawSpan) {
         precondition(length >= 0 && length <= 8, "a word has eight bytes")
-        reserve(body.byteCount &+ 16)
+        guard body.byteCount &+ 16 <= room &- used else {
+            return appendGrowing(word: word, length: length, lineBody: body)
+        }
         // Safe: there is room for the eight bytes stored, then body, then two more (length <= 8).
-        unsafe base.unsafelyUnwrapped.storeBytes(of: word.littleEndian, toByteOffset: count, as: UInt64.self)
-        copy(body, to: count &+ length)
-        let end = count &+ length &+ body.byteCount
-        unsafe base.unsafelyUnwrapped.storeBytes(of: 0x0A0D, toByteOffset: end, as: UInt16.self)
+        let start = unsafe base.unsafelyUnwrapped + used
         advance(by: length &+ body.byteCount &+ 2)
+        unsafe start.storeBytes(of: word.littleEndian, as: UInt64.self)
+        unsafe start.storeBytes(of: 0x0A0D, toByteOffset: length &+ body.byteCount, as: UInt16.self)
+        unsafe body.withUnsafeBytes { source in
+            if let from = source.baseAddress {
+                unsafe (start + length).copyMemory(from: from, byteCount: body.byteCount)
+            }
+        }
+    }
+
+    @usableFromInline @inline(never)
+    mutating func appendGrowing(word: UInt64, length: Int, lineBody body: RawSpan) {
+        grow(by: body.byteCount &+ 16)
+        append(word: word, length: length)
+        append(body)
+        append(word: 0x0A0D, length: 2)
     }
 
     /// Appends `byte`, `repeating` times.

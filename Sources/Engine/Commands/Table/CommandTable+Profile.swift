@@ -29,7 +29,7 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     /// Says whether a call with this many arguments is acceptable.
     @inlinable
     public func accepts(argumentCount: Int) -> Bool {
-        arity >= 0 ? argumentCount == Int(arity) : argumentCount >= -Int(arity)
+        _fastPath(argumentCount == Int(arity)) || arity < 0 && argumentCount &+ Int(arity) >= 0
     }
 
     /// Says whether every key has what belongs to it. MSET with an odd one out must not be split over shards: any
@@ -51,9 +51,9 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
 }
 
 /// The argument indices of a call's keys.
-public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
+@frozen public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
     @usableFromInline let first: Int
-    let end: Int
+    @usableFromInline let end: Int
     @usableFromInline let step: Int
     /// How many lie from `first` to `end`.
     @usableFromInline let runCount: Int
@@ -62,7 +62,7 @@ public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
 
     static var none: KeyIndices { KeyIndices(first: 0, end: 0, step: 1) }
 
-    @usableFromInline
+    @inlinable @inline(__always)
     init(first: Int, end: Int, step: Int) {
         self.first = first
         self.end = end

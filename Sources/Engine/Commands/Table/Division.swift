@@ -32,8 +32,9 @@ package enum Division: Equatable {
                 let core = (known ?? Slot.of(key: arguments[keys[0]])).owner(
                     amongCores: coreCount, stripeWidth: stripeWidth)
                 self = .whole(core: core)
-                for key in keys.dropFirst()
-                where Slot.of(key: arguments[key]).owner(amongCores: coreCount, stripeWidth: stripeWidth)
+                for place in 1..<keys.count
+                where Slot.of(key: arguments[keys[place]]).owner(
+                    amongCores: coreCount, stripeWidth: stripeWidth)
                     != core
                 {
                     self = profile.route == .multiKey ? .indivisible : .byKey

@@ -138,7 +138,6 @@ extension Shard {
         else { return false }
         if let expiry {
             reschedule(id, expiry, database)
-            entry.expiry = expiry
         }
         entry.header = EntryHeader(
             kind: .string, encoding: encoding, flags: flags | newFlags & EntryHeader.own,

@@ -137,13 +137,15 @@ public struct ReplyWriter: ~Copyable {
     public mutating func bulk(_ bytes: RawSpan) {
         let length = bytes.byteCount
         guard buffer.count &+ length <= limit else { return exceedLimit() }
-        if length < 100_000 {
-            let (word, size) = headerWord(UInt8(ascii: "$"), UInt64(truncatingIfNeeded: length))
-            buffer.append(word: word, length: size, lineBody: bytes)
-        } else {
-            longHeader(UInt8(ascii: "$"), length)
-            buffer.append(word: 0, length: 0, lineBody: bytes)
-        }
+        guard length < 100_000 else { return longBulk(bytes) }
+        let (word, size) = headerWord(UInt8(ascii: "$"), UInt64(truncatingIfNeeded: length))
+        buffer.append(word: word, length: size, lineBody: bytes)
+    }
+
+    @inline(never)
+    private mutating func longBulk(_ bytes: RawSpan) {
+        longHeader(UInt8(ascii: "$"), bytes.byteCount)
+        buffer.append(word: 0, length: 0, lineBody: bytes)
     }
 
     /// The header and the line end of a string whose bytes the caller puts between them.
@@ -192,9 +194,11 @@ public struct ReplyWriter: ~Copyable {
     /// A mark, up to five digits and CR LF: eight bytes at most, so that the whole line is one store.
     @inlinable @inline(__always)
     func headerWord(_ mark: UInt8, _ value: UInt64) -> (word: UInt64, size: Int) {
+        if value < 10 { return (UInt64(mark) | 0x0A0D_3000 | value << 8, 4) }
+        if value < 100 { return (UInt64(mark) | 0x0A_0D00_0000 | Decimal.shortText(value).word << 8, 5) }
         let (digits, count) = Decimal.shortText(value)
         let end = UInt64(truncatingIfNeeded: 8 &* (count &+ 1))
-        return (UInt64(mark) | digits << 8 | 0x0A0D << end, count &+ 3)
+        return (UInt64(mark) | digits << 8 | 0x0A0D &<< end, count &+ 3)
     }
 
     @usableFromInline @inline(never)

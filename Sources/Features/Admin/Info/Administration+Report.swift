@@ -84,7 +84,9 @@ extension CoreReport {
         }
         if needs.contains(.commands) { commands = (0..<StatIndex.count).map { statistics.byCommand[$0] } }
         guard needs.contains(.latencies) else { return }
-        (latencies, requests) = ((0..<StatIndex.count).map { statistics.latencies[$0] }, statistics.requests)
+        (latencies, requests) = (
+            (0..<StatIndex.count).map { statistics.latencies[$0].histogram }, statistics.requests
+        )
     }
 
     fileprivate mutating func add(_ shard: borrowing Shard, databaseCount: Int, at now: UnixMillis) {

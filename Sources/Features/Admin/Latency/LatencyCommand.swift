@@ -117,7 +117,7 @@ extension LatencyMonitor {
         switch command.kind {
         case .reset(let events): for event in events { reset(event) }
         case .histogram(let rows):
-            for row in rows { answer.histograms.append(statistics.latencies[Int(row.rawValue)]) }
+            for row in rows { answer.histograms.append(statistics.latencies[Int(row.rawValue)].histogram) }
         case .latest, .history, .graph, .doctor: break
         }
         return answer

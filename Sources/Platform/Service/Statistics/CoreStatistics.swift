@@ -2,10 +2,10 @@ import BasicContainers
 import Commands
 
 /// Which row of the command statistics: a command, a subcommand, or nothing known.
-package struct StatIndex: Hashable, Sendable {
-    package let rawValue: UInt16
+@usableFromInline @frozen package struct StatIndex: Hashable, Sendable {
+    @usableFromInline package let rawValue: UInt16
 
-    package init(_ command: CommandID) { rawValue = command.rawValue }
+    @inlinable package init(_ command: CommandID) { rawValue = command.rawValue }
 
     package init(_ subcommand: SubcommandID) {
         rawValue = UInt16(CommandID.allCases.count) + subcommand.rawValue
@@ -45,7 +45,7 @@ package struct CommandStatistic: Sendable {
 
 /// A core's counters. Lives on one core; INFO adds them up over all cores.
 package struct CoreStatistics: ~Copyable {
-    package init() {}
+    package init() { for _ in 0..<StatIndex.count { latencies.append(LatencyCounter()) } }
 
     package var counters = CoreCounters()
     package var turnTimes = TurnTimes()
@@ -60,8 +60,7 @@ package struct CoreStatistics: ~Copyable {
     package var byCommand = UniqueArray<CommandStatistic>(
         repeating: CommandStatistic(), count: StatIndex.count)
     /// Latencies per command; each takes its memory at its first call.
-    package var latencies = UniqueArray<LatencyHistogram>(
-        repeating: LatencyHistogram(), count: StatIndex.count)
+    package var latencies = UniqueArray<LatencyCounter>()
     package var requests = RequestLatencies()
     /// Replies by error code: "ERR", "WRONGTYPE", ...
     package var errorsByCode: [String: UInt64] = [:]

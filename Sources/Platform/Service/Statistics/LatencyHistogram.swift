@@ -1,17 +1,18 @@
+public import BasicContainers
 import Reactor
 
 /// How long a command took, as a histogram over processor cycles: eight buckets to each power of two, so a value
 /// is known to one part in eight. Lives on one core; INFO and LATENCY add them up over cores.
 ///
 /// Counting in cycles keeps a conversion off the data path; a reader converts the bounds.
-package struct LatencyHistogram: Sendable {
+@usableFromInline package struct LatencyHistogram: Sendable {
     package init() {}
 
     /// Empty until the first value; then one counter a bucket.
-    package private(set) var counts: [UInt64] = []
+    package fileprivate(set) var counts: [UInt64] = []
 
-    private static let bucketsPerPower = 8
-    static let bucketCount = 8 * 48
+    @inlinable static var bucketsPerPower: Int { 8 }
+    @inlinable static var bucketCount: Int { 8 * 48 }
 
     package var isEmpty: Bool { counts.isEmpty }
 
@@ -36,11 +37,11 @@ package struct LatencyHistogram: Sendable {
     }
 
     /// The power of two in the high part, the next three bits below it in the low part.
-    @inline(__always)
+    @inlinable @inline(__always)
     static func bucket(of cycles: UInt64) -> Int {
         let value = max(cycles, 8)
         let power = 63 &- value.leadingZeroBitCount
-        let part = Int(truncatingIfNeeded: (value &>> UInt64(power &- 3)) & 7)
+        let part = Int(truncatingIfNeeded: (value &>> UInt64(truncatingIfNeeded: power &- 3)) & 7)
         return min((power &- 3) &* bucketsPerPower &+ part, bucketCount &- 1)
     }
 
@@ -106,5 +107,29 @@ package struct RequestLatencies: Sendable {
     package mutating func add(_ other: RequestLatencies) {
         histogram.add(other.histogram)
         seconds += other.seconds
+    }
+}
+
+/// A command's `LatencyHistogram` while its core fills it. Nobody shares its memory, so counting need not check for that.
+@usableFromInline package struct LatencyCounter: ~Copyable {
+    /// Empty until the first value.
+    @usableFromInline var counts = UniqueArray<UInt64>()
+
+    @inlinable @inline(__always)
+    package mutating func note(_ cycles: UInt64) {
+        let bucket = LatencyHistogram.bucket(of: cycles)
+        if bucket < counts.count { counts[bucket] &+= 1 } else { begin(with: bucket) }
+    }
+
+    @usableFromInline @inline(never)
+    mutating func begin(with bucket: Int) {
+        counts = UniqueArray(repeating: 0, count: LatencyHistogram.bucketCount)
+        counts[bucket] = 1
+    }
+
+    package var histogram: LatencyHistogram {
+        var histogram = LatencyHistogram()
+        if !counts.isEmpty { histogram.counts = counts.indices.map { counts[$0] } }
+        return histogram
     }
 }

@@ -44,7 +44,7 @@ extension Core where Ring: ~Copyable {
             return
         }
         guard !requests.isEmpty else { return }
-        let stop = Self.run(requests, of: batch, in: bytes, on: &state)
+        let stop = state.run(requests, of: batch, in: bytes)
         if stop == nil, state.clients.connections[index].flags.isDisjoint(with: .waiting) {
             if state.clients.connections[index].flags.contains(.stepping) {
                 state.clients.connections[index].flags.remove(.stepping)
@@ -63,48 +63,13 @@ extension Core where Ring: ~Copyable {
         state.clients.bufferInput(bytes.extracting(base..<Int(source.parsedEnd)), for: index)
     }
 
-    /// Executes requests of one connection. Returns the first that must not be executed now, because the
-    /// connection has been blocked or sent away, or the turn has no time left; nil if all were executed and more may follow.
-    static func run(
-        _ requests: Range<Int>, of batch: borrowing RequestBatch, in bytes: RawSpan, on state: inout CoreState
-    ) -> Int? {
-        let began = Cycles.now()
-        state.base.followTime(to: began)
-        if !state.base.slice.takeMore(at: began), let first = requests.first {
-            state.clients.putOff(batch.requests[first].connection, &state.base)
-            return first
-        }
-        state.base.statistics.cyclesMark = began
-        let ahead = state.own.shard.lookahead
-        var isPlain = state.isPlain
-        for index in requests {
-            state.prefetch(behind: index, of: batch, ahead)
-            let request = batch.requests[index]
-            let arguments = batch.arguments(of: request, in: bytes)
-            let progress: Progress
-            if isPlain, let done = state.executePlain(request, arguments) {
-                progress = done
-            } else {
-                progress = state.execute(request, arguments)
-                if progress != .stopBefore { state.clients.endAsking(after: request) }
-                isPlain = state.isPlain
-            }
-            switch progress {
-            case .goOn: continue
-            case .stopBefore: return index
-            case .stopAfter: return index + 1
-            }
-        }
-        return nil
-    }
-
     /// Executes the inline request that the connection's parser has just put into canonical form.
     /// Returns false if it has to wait: it is parsed again later.
     mutating func executeInline(_ index: ConnectionIndex) -> Bool {
         var form = ByteBuffer()
         swap(&form, &state.clients.connections[index].parser.inlineForm)
         state.admitInline(index, form.bytes, into: &batch)
-        let stopped = Self.run(0..<batch.requests.count, of: batch, in: form.bytes, on: &state)
+        let stopped = state.run(0..<batch.requests.count, of: batch, in: form.bytes)
         batch.removeAllRequests()
         swap(&form, &state.clients.connections[index].parser.inlineForm)
         return stopped != 0

@@ -226,7 +226,7 @@ extension Core where Ring: ~Copyable {
         defer { batch.removeAll() }
         state.beginPrefetch(of: batch)
         let all = 0..<batch.requests.count
-        let stop = Self.run(all, of: batch, in: buffered.bytes, on: &state)
+        let stop = state.run(all, of: batch, in: buffered.bytes)
         guard let stopped = stop else {
             if !all.isEmpty { state.clients.connections[index].flags.remove(.stepping) }
             return true

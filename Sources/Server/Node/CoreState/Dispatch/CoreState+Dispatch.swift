@@ -1,3 +1,4 @@
+import Reactor
 import Buffers
 import Commands
 import Hooks
@@ -5,6 +6,42 @@ import Service
 import Wire
 
 extension CoreState {
+    /// Executes requests of one connection. Returns the first that must not be executed now, because the
+    /// connection has been blocked or sent away, or the turn has no time left; nil if all were executed and more may follow.
+    @inline(never)
+    mutating func run(
+        _ requests: Range<Int>, of batch: borrowing RequestBatch, in bytes: RawSpan
+    ) -> Int? {
+        let began = Cycles.now()
+        base.followTime(to: began)
+        if !base.slice.takeMore(at: began), let first = requests.first {
+            clients.putOff(batch.requests[first].connection, &base)
+            return first
+        }
+        base.statistics.cyclesMark = began
+        let ahead = own.shard.lookahead
+        var isPlain = self.isPlain
+        for index in requests {
+            prefetch(behind: index, of: batch, ahead)
+            let request = batch.requests[index]
+            let arguments = batch.arguments(of: request, in: bytes)
+            let progress: Progress
+            if isPlain, let done = executePlain(request, arguments) {
+                progress = done
+            } else {
+                progress = execute(request, arguments)
+                if progress != .stopBefore { clients.endAsking(after: request) }
+                isPlain = self.isPlain
+            }
+            switch progress {
+            case .goOn: continue
+            case .stopBefore: return index
+            case .stopAfter: return index + 1
+            }
+        }
+        return nil
+    }
+
     /// Whether nothing on this core refuses, delays, limits or watches requests. It is derived, so that no feature has to keep it
     /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
     @inline(__always)
@@ -14,8 +51,12 @@ extension CoreState {
     }
 
     /// The short form of `execute` for a command with one key on a core that `isPlain`. Nil for any other request.
-    @inline(__always)
-    mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    private mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
         let index = request.connection
         let flags = clients.connections[index].flags.intersection(.diverting)
         guard flags.subtracting(.restricted) == .authenticated, let command = request.command,
