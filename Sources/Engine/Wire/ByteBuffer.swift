@@ -400,6 +400,14 @@ extension RawSpan {
         }
     }
 
+    package func contains(_ byte: UInt8) -> Bool {
+        // Safe: memchr reads only the span's bytes.
+        unsafe withUnsafeBytes { bytes in
+            guard let start = bytes.baseAddress else { return false }
+            return unsafe memchr(start, Int32(byte), bytes.count) != nil
+        }
+    }
+
     /// Whether these bytes spell `word`, which is ASCII in lower case, in any mix of cases.
     @inlinable @inline(__always)
     public func spells(_ word: StaticString) -> Bool {

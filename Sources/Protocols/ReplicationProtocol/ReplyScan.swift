@@ -4,6 +4,7 @@ import Wire
 package enum ReplyScan {
     /// The first error, also inside the reply to EXEC.
     package static func firstError(in replies: RawSpan) -> String? {
+        guard replies.contains(UInt8(ascii: "-")) else { return nil }
         var position = 0
         while position < replies.byteCount,
             case .element(let element) = ReplyElement.read(replies, at: position)

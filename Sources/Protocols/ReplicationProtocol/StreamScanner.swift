@@ -31,7 +31,9 @@ package struct StreamScanner: ~Copyable {
     package var expectsNotice = false
 
     private var parser = RequestParser()
+    /// Those of earlier commands stay until there are `rangesMax`, since clearing an array costs a call.
     private var ranges: [ArgumentRange] = []
+    private static var rangesMax: Int { 256 }
     /// How far the block that is not complete yet has been scanned, and what is skipped in it.
     private var position = 0
     private var skipped: [Range<Int>] = []
@@ -48,10 +50,11 @@ package struct StreamScanner: ~Copyable {
     package mutating func next(
         _ bytes: RawSpan, judge: (Arguments) -> Verdict, found: (Range<Int>, Arguments) -> Void = { _, _ in }
     ) throws(ReplicationError) -> Batch? {
-        var batch = Batch()
+        var (batch, ranges) = (Batch(), exchange(&self.ranges, with: []))
+        defer { if ranges.capacity <= 4 * Self.rangesMax { self.ranges = ranges } }
         do throws(ReplicationError) {
             while failure == nil, position < bytes.byteCount,
-                let length = try scan(bytes.from(position), &batch, judge, found)
+                let length = try scan(bytes.from(position), &batch, &ranges, judge, found)
             {
                 position += length
                 guard !isInBlock else { continue }
@@ -81,8 +84,10 @@ package struct StreamScanner: ~Copyable {
     }
 
     /// The length of the command at the start of `rest`; nil if it is incomplete.
+    @inline(__always)
     private mutating func scan(
-        _ rest: RawSpan, _ batch: inout Batch, _ judge: (Arguments) -> Verdict,
+        _ rest: RawSpan, _ batch: inout Batch, _ ranges: inout [ArgumentRange],
+        _ judge: (Arguments) -> Verdict,
         _ show: (Range<Int>, Arguments) -> Void
     )
         throws(ReplicationError) -> Int?
@@ -91,25 +96,23 @@ package struct StreamScanner: ~Copyable {
             if expectsNotice, !isInBlock, rest.byte(at: 0) == CatchUpProgress.notice { return nil }
             throw Self.malformed("no command starts with byte \(rest.byte(at: 0))")
         }
-        var found: [ArgumentRange] = []
-        swap(&found, &ranges)
-        found.removeAll(keepingCapacity: found.capacity <= 1024)
-        let outcome = parser.next(rest, limits: .default, appendingTo: &found)
-        defer { swap(&found, &ranges) }
-        switch outcome {
+        if ranges.count >= Self.rangesMax { ranges.removeAll(keepingCapacity: true) }
+        let first = ranges.count
+        switch parser.next(rest, limits: .default, appendingTo: &ranges) {
         case .incomplete: return nil
         case .inlineRequest, .failure: throw Self.malformed("a command is not an array of bulk strings")
         case .request(let length):
-            guard !found.isEmpty else { throw Self.malformed("an empty command") }
-            for range in found {
-                let end = Int(range.offset) + Int(range.length)
-                guard rest.byte(at: end) == 0x0D, rest.byte(at: end + 1) == 0x0A else {
+            let command = Arguments(bytes: rest, ranges: ranges.span.extracting(first..<ranges.count))
+            guard command.count > 0 else { throw Self.malformed("an empty command") }
+            for index in command.ranges.indices {
+                let end = Int(command.ranges[index].offset) + Int(command.ranges[index].length)
+                // The two bytes at `end`. A header precedes them.
+                guard rest.halfWord(at: end &- 2) >> 16 == 0x0A0D else {
                     throw Self.malformed("an argument is longer than its stated length")
                 }
             }
-            switch try verdict(on: found, of: rest, &batch, judge) {
+            switch try verdict(on: command, &batch, judge) {
             case .apply:
-                let command = Arguments(bytes: rest, ranges: found.span)
                 hasWrite = hasWrite || Self.changesData(command[0])
                 show(position..<position + length, command)
             case .skip: skipped.append(position..<position + length)
@@ -119,10 +122,10 @@ package struct StreamScanner: ~Copyable {
         }
     }
 
+    @inline(__always)
     private mutating func verdict(
-        on ranges: [ArgumentRange], of bytes: RawSpan, _ batch: inout Batch, _ judge: (Arguments) -> Verdict
+        on command: Arguments, _ batch: inout Batch, _ judge: (Arguments) -> Verdict
     ) throws(ReplicationError) -> Verdict {
-        let command = Arguments(bytes: bytes, ranges: ranges.span)
         let name = command[0]
         batch.successor = isInBlock ? nil : Self.successor(namedBy: command)
         if command.count == 1 {

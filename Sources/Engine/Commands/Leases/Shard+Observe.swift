@@ -39,8 +39,7 @@ extension Shard {
 
     private mutating func sample(_ call: borrowing Call) {
         observation.sampleDistance = observation.sketch?.nextDistance() ?? .max
-        let keys = call.keyIndices
-        guard !keys.isEmpty, !call.flags.contains(.replays), !isReplaying,
+        guard !call.flags.contains(.replays), !isReplaying, case let keys = call.keyIndices, !keys.isEmpty,
             let position = observation.sketch?.draw(below: keys.count)
         else { return }
         let key = call.arguments[keys[position]]

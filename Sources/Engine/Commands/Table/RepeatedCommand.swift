@@ -12,7 +12,7 @@ package enum RepeatedCommand: Equatable {
     case notUnderstood(reason: String)
 
     package init(_ request: Arguments) {
-        guard let command = CommandTable.find(request[0]) else {
+        guard let command = CommandTable.find(namedBy: request) else {
             self = Self.unknown(request[0])
             return
         }

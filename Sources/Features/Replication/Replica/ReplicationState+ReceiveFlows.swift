@@ -145,7 +145,7 @@ extension ReplicationState {
     }
 
     private func reach(of arguments: Arguments, owners: inout [Int]) -> Frame.Reach {
-        guard let command = CommandTable.find(arguments[0]) else { return .serial }
+        guard let command = CommandTable.find(namedBy: arguments) else { return .serial }
         if command == .publish || command == .spublish { return arguments.count == 3 ? .message : .serial }
         let profile = CommandTable.profile(of: command)
         if case .everyShard = profile.route { return .serial }

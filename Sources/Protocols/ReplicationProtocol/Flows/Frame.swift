@@ -120,7 +120,7 @@ package struct FrameReader: ~Copyable {
         _ bytes: [UInt8], at offset: Int64, _ judge: (Arguments) -> StreamScanner.Verdict,
         _ reach: (Arguments, inout [Int]) -> Frame.Reach
     ) throws(ReplicationError) -> Frame {
-        var plan = FramePlan()
+        var plan = FramePlan(byteCount: bytes.count)
         let batch = try scanner.next(bytes.span.raw, judge: judge) { plan.add($1, at: $0, reach: reach) }
         guard let batch, batch.length == bytes.count else {
             // The scanner throws its reason, if it has one, at the call after the last whole command.

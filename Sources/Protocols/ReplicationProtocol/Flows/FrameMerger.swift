@@ -20,6 +20,7 @@ package struct ApplyPhase: Sendable {
         if isSerial { return Array(part.step.records) }
         var records: [Int] = []
         var next = part.step.firstShares[core]
+        if next != nil { records.reserveCapacity(part.step.records.count / part.step.cores.count) }
         while let index = next {
             records.append(part.frame.shares[index].record)
             next = part.frame.shares[index].next

@@ -22,6 +22,15 @@ struct FramePlan {
     /// Beside serial steps, a shorter run is not worth having all cores wait for each other.
     static var parallelRecordsMin: Int { 32 }
 
+    /// Reserves for as many records as a frame of short writes has, so that the arrays need not grow step by step.
+    init(byteCount: Int) {
+        let count = min(byteCount / 64 + 1, 256)
+        records.reserveCapacity(count)
+        arguments.reserveCapacity(3 * count)
+        places.reserveCapacity(count)
+        owners.reserveCapacity(count)
+    }
+
     mutating func add(
         _ command: Arguments, at bytes: Range<Int>, reach: (Arguments, inout [Int]) -> Frame.Reach
     ) {
@@ -33,7 +42,9 @@ struct FramePlan {
             return
         }
         let first = arguments.count
-        for index in 0..<command.count { arguments.append(command.ranges[index]) }
+        arguments.append(addingCapacity: command.count) {
+            for index in command.ranges.indices { $0.append(command.ranges[index]) }
+        }
         records.append(Frame.Record(bytes: bytes, arguments: first..<arguments.count, database: database))
         if command.count == 1, name.spells("multi") {
             blockStart = places.count
@@ -75,7 +86,8 @@ struct FramePlan {
             let start = index == 0 ? 0 : places[index - 1].ownersEnd
             if reach == .message { step.messages.append(index) }
             if reach != .keys || end - start > 1 { step.isAtomic = true }
-            for core in owners[start..<end] {
+            for place in start..<end {
+                let core = owners[place]
                 let next = step.firstShares[core]
                 if let next, shares[next].record == index { continue }
                 if next == nil { step.cores.append(core) }

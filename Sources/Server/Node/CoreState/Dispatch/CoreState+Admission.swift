@@ -18,7 +18,8 @@ extension CoreState {
         if command == .restorePiece { clients.connections[index].flags.insert(.sendsCopies) }
         if isCopy(index, command) { own.memory.noteCopy(at: base.instant) }
         guard
-            isOverLimit || !base.conditions.isEmpty || pause.isActive || snapshots.isWalking
+            isOverLimit || !base.conditions.isEmpty && !clients.isPrimaryLink(index) || pause.isActive
+                || snapshots.isWalking
                 || clients.connections[index].flags.intersection([.authenticated, .monitor]) != .authenticated
         else { return nil }
         return admit(index, command, profile, arguments, isQueued: isQueued, isOverLimit: isOverLimit)

@@ -109,21 +109,13 @@ extension CoreState {
 
     private static var prefetchedRecords: Int { 16 }
 
-    /// Looks the command up, hashes the first key and starts to fetch its bucket.
     private func prepare(_ arguments: Arguments, in database: Int, _ index: ConnectionIndex) -> PendingRequest
     {
-        let command = base.commands.find(arguments[0])
-        var hash = KeyHash.none
-        if let command {
-            let first = Int(base.commands.profile(of: command).keys.first)
-            if first > 0, first < arguments.count {
-                hash = own.shard.hash(arguments[first])
-                own.shard.prefetchBucket(hash, in: DatabaseIndex(number: database))
-            }
-        }
-        return PendingRequest(
+        var request = PendingRequest(
             connection: index, base: 0, length: UInt32(truncatingIfNeeded: arguments.bytes.byteCount),
-            firstRange: 0, rangeCount: UInt32(arguments.count), command: command, hash: hash)
+            firstRange: 0, rangeCount: UInt32(arguments.count), command: nil, hash: .none)
+        locate(&request, arguments, in: DatabaseIndex(number: database))
+        return request
     }
 
     /// Adds records to the applier's query buffer, which ends in `first`. Returns the database that it ends in then.
@@ -195,7 +187,7 @@ extension CoreState {
             let arguments = Arguments(
                 bytes: bytes.span.raw.extracting(record.bytes),
                 ranges: ranges.span.extracting(record.arguments))
-            guard let command = CommandTable.find(arguments[0]) else {
+            guard let command = CommandTable.find(namedBy: arguments) else {
                 preconditionFailure("a record with keys is a known command")
             }
             let (profile, asker) = (base.commands.profile(of: command), Asker.connection(applier, ticket: 0))
