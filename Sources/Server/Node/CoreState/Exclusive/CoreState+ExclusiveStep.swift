@@ -107,11 +107,13 @@ extension CoreState {
         return .goOn
     }
 
-    /// An admitted EXEC with scripts, or a primary's long one: runs its commands where they are queued. Nil if it has to wait for locks of its own.
-    mutating func execInPlace(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress? {
+    /// An admitted EXEC with scripts, or a long one across cores: runs its commands where they are queued. Nil if it has to wait for locks of its own.
+    mutating func execInPlace(
+        _ index: ConnectionIndex, _ transaction: Transaction, on needed: ShardSet = .all
+    ) -> Progress? {
         guard mayRunInPlace, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
         var shards =
-            transaction.runsScripts ? chooseShards(of: transaction, for: transaction.commands.body) : .all
+            transaction.runsScripts ? chooseShards(of: transaction, for: transaction.commands.body) : needed
         let watched = transaction.watched
         for watch in watched.watches { shards.insert(watch.core, coreCount: base.coreCount) }
         // A watch that has ended counts as changed, so the ordinary way then aborts.
