@@ -109,9 +109,10 @@ package struct ReplyOrder: ~Copyable {
     /// Takes a place for a request of so many bytes that another core answers; `fulfil` names it by the ticket.
     package mutating func await(requestBytes: Int = 0, isWanted: Bool = true) -> UInt32 {
         let requestBytes = min(requestBytes, Self.requestBytesMax)
-        append(Place(isReady: false, isWanted: isWanted, start: 0, length: requestBytes))
+        let ticket = nextTicket
         awaitedBytes += UInt32(requestBytes)
-        return headTicket &+ UInt32(truncatingIfNeeded: count - 1)
+        append(Place(isReady: false, isWanted: isWanted, start: 0, length: requestBytes))
+        return ticket
     }
 
     /// Parks a reply that was written locally behind awaited ones: takes it off the end of `reply`.
@@ -180,14 +181,14 @@ package struct ReplyOrder: ~Copyable {
     @inline(__always)
     private mutating func append(_ place: Place) {
         if end < places.count { places[end] = place } else { places.append(place) }
-        end &+= 1
+        bounds.end += 1
     }
 
     @inline(__always)
     private mutating func parked(_ bytes: RawSpan) -> Place {
         let start = parked.count
+        parkedBytes &+= bytes.byteCount
         parked.append(bytes)
-        parkedBytes += bytes.byteCount
         return Place(isReady: true, start: start, length: bytes.byteCount)
     }
 
@@ -196,7 +197,7 @@ package struct ReplyOrder: ~Copyable {
         while head < end, places[head].isReady {
             let place = places[head]
             reply.append(parked.bytes.extracting(place.start..<(place.start + place.length)))
-            parkedBytes -= place.length
+            parkedBytes &-= place.length
             advance()
         }
         if parked.count - parkedBytes > max(Self.bytesLeftMax, parkedBytes) { compactParked() }
@@ -204,7 +205,7 @@ package struct ReplyOrder: ~Copyable {
 
     @inline(__always)
     private mutating func advance() {
-        head += 1
+        bounds.head &+= 1
         headTicket &+= 1
         if head == end || head > Self.placesLeftMax { dropAnsweredPlaces() }
     }

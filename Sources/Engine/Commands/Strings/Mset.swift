@@ -80,16 +80,6 @@ extension Call {
         in shard: inout Shard, _ take: (inout Shard, RawSpan, KeyHash, RawSpan) -> Bool
     ) -> Bool {
         guard arguments.count != 3 else { return take(&shard, arguments[1], hash, arguments[2]) }
-        var first = 1
-        while first < arguments.count {
-            let group = KeyGroup(of: self, from: first, step: 2, on: shard)
-            for place in 0..<group.count {
-                group.prefetch(behind: place, in: database, on: shard)
-                let index = group.index(place)
-                guard take(&shard, arguments[index], group[place], arguments[index + 1]) else { return false }
-            }
-            first = group.index(group.count)
-        }
-        return true
+        return forEachHash(step: 2, in: &shard) { take(&$0, arguments[$1], $2, arguments[$1 &+ 1]) }
     }
 }

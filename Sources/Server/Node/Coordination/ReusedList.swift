@@ -22,8 +22,8 @@ struct ReusedList<Element>: ~Copyable {
 
     @inline(__always)
     mutating func append(_ element: Element) {
-        if count < elements.count { elements[count] = element } else { grow(with: element) }
         count &+= 1
+        if count &- 1 < elements.count { elements[count &- 1] = element } else { grow(with: element) }
     }
 
     mutating func reserveCapacity(_ count: Int) { elements.reserveCapacity(count) }

@@ -109,7 +109,13 @@ final class RequestBytes {
     mutating func append(_ request: HopRequest, _ arguments: Arguments) {
         let (ranges, bytes) = unsafe add(
             request, argumentCount: arguments.count, length: arguments.bytes.byteCount)
-        for index in arguments.ranges.indices { unsafe ranges[index] = arguments.ranges[index] }
+        let all = arguments.ranges
+        if all.count == 2 || all.count == 3 {
+            // A loop would take longer to set up.
+            unsafe (ranges[0], ranges[1], ranges[all.count &- 1]) = (all[0], all[1], all[all.count &- 1])
+        } else {
+            for index in all.indices { unsafe ranges[index] = all[index] }
+        }
         if !request.isOutside { unsafe Self.copy(arguments.bytes, to: bytes) }
     }
 
