@@ -8,6 +8,7 @@ import Admin
 import Commands
 import Hooks
 import Reactor
+import Replication
 import Node
 
 package enum StandardControlPlane: ControlPlane {
@@ -39,8 +40,8 @@ package enum StandardControlPlane: ControlPlane {
 
     package static func performSnapshotActions(on state: inout CoreState) { state.performSnapshotActions() }
 
-    package static func performReplicationActions(on state: inout CoreState) {
-        state.performReplicationActions()
+    package static func serve(_ request: ReplicationRequest, on state: inout CoreState) {
+        state.serve(request)
     }
 
     package static func performClusterActions(on state: inout CoreState) { state.performClusterActions() }

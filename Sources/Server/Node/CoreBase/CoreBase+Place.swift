@@ -54,4 +54,29 @@ extension CoreBase {
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             maxMemory: tuning.maxMemory)
     }
+
+    /// The shards of a transaction that would spend most of its time on round trips between them, as for COPY; nil for any other.
+    func shardsWorthBorrowing(for queued: borrowing HopBatch.Body) -> ShardSet? {
+        guard coreCount > 1, Self.borrowingCounts.contains(queued.requests.count) else { return nil }
+        var (shards, roundTrips) = (ShardSet(id), 0)
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
+            let call = queued.call(of: request, at: now, tuning)
+            let profile = commands.profile(of: request.command)
+            if profile.route == .multiKey, division(of: call, profile) == .indivisible {
+                roundTrips += 1
+            }
+            for key in call.keyIndices {
+                shards.insert(owner(of: call.arguments[key]), coreCount: coreCount)
+            }
+        }
+        let least = max(
+            Self.borrowingCounts.lowerBound, shards.count(coreCount: coreCount),
+            queued.requests.count / 16)
+        return roundTrips >= least ? shards : nil
+    }
+
+    /// Borrowed shards serve nobody else, so a longer transaction locks only its keys.
+    private static var borrowingCounts: ClosedRange<Int> { 16...16_384 }
+
 }

@@ -2,6 +2,7 @@ import Admin
 import Commands
 import Hooks
 import Reactor
+import Replication
 
 /// The only way from the request path up to NodeControl. A node gets the conforming type at its start.
 package protocol ControlPlane: SendableMetatype {
@@ -26,6 +27,6 @@ package protocol ControlPlane: SendableMetatype {
     // Carry out what a feature has answered to a call from the request path.
     static func performAOFActions(on state: inout CoreState)
     static func performSnapshotActions(on state: inout CoreState)
-    static func performReplicationActions(on state: inout CoreState)
+    static func serve(_ request: ReplicationRequest, on state: inout CoreState)
     static func performClusterActions(on state: inout CoreState)
 }

@@ -48,14 +48,14 @@ extension Core where Ring: ~Copyable {
 }
 
 extension CoreState {
-    package var canSendFrames: Bool {
+    var canSendFrames: Bool {
         replication.senders.contains {
             clients.isFreeToSend($0.client) && $0.hasBytesToSend(before: base.node.journal.tip.offset)
         }
     }
 
     fileprivate mutating func fill(_ feed: ReplicaFeed) -> Bool {
-        defer { controlPlane.performReplicationActions(on: &self) }
+        defer { performReplicationActions() }
         replication.spool(feed)
         guard !replication.dropIfOverLimit(feed), clients.isFreeToSend(feed.client) else { return false }
         let index = feed.client.index

@@ -162,6 +162,7 @@ extension ShardOwner {
     }
 
     /// Cores that have to be woken to evict.
+    @inline(__always)
     mutating func takeSleepingDebtors(_ base: borrowing CoreBase) -> [CoreID] {
         guard !memory.debtors.isEmpty else { return [] }
         defer { memory.debtors.removeAll(keepingCapacity: true) }

@@ -9,39 +9,7 @@ import ReplicationProtocol
 import Wire
 
 extension CoreState {
-    mutating func runReplicationFeature() {
-        guard replication.isInUse else { return }
-        withReplication { replication, _ in replication.tick() }
-        advancePrimaryLink()
-        if base.id == .first { withReplication { $0.coordinate(&$1) } }
-        if replication.hasWaits { settleReplicaWaits() }
-    }
-
-    mutating func replicationFeatureDeadline() -> Instant? {
-        guard replication.isInUse else { return nil }
-        return replication.deadline(
-            at: base.instant, isLoading: snapshots.isLoading, canSendFrames: canSendFrames)
-    }
-
-    private mutating func receive(forReplication message: ReplicationMessage) {
-        setReplicationInputs()
-        replication.receive(message, links: &links, shard: &own.shard)
-        performReplicationActions()
-    }
-
-    /// An action may call the feature again, as a step on one core does. That call's actions come before the rest of these.
-    mutating func performReplicationActions() {
-        if replication.isInUse { base.active.insert(.replication) }
-        guard !replication.actions.isEmpty else { return }
-        var actions = Actions<ReplicationMessage, ReplicationRequest>()
-        swap(&actions, &replication.actions)
-        while let action = actions.next() {
-            if let request = perform(action, deliver: { $0.receive(forReplication: $1) }) { serve(request) }
-        }
-        swap(&actions, &replication.actions)
-    }
-
-    private mutating func serve(_ request: ReplicationRequest) {
+    mutating func serve(_ request: ReplicationRequest) {
         switch request {
         case .runAgain: base.slice.hasLeftWork = true
         case .refreshConditions: updateReplicationConditions()
@@ -184,24 +152,6 @@ extension CoreState {
         clients.connections[index].flags.formUnion([.replicaLink, .replyOff])
         admin.reserve.keep(replica: client)
         withReplication { replication, _ in replication.openFeed(replica) }
-    }
-
-    private mutating func settleReplicaWaits() {
-        let offsets = replication.offsetsAwaitingAck()
-        withReplication { replication, _ in replication.settleWaits(by: offsets) }
-        own.publishEffects(base)
-        for client in replication.clientsWithHeldWrites {
-            let (index, flags) = (client.index, clients.connections[client.index].flags)
-            var held = HeldClient()
-            held.isExecuting = flags.contains(.executing) || !clients.connections[index].order.isEmpty
-            held.isBlocked = flags.contains(.blocked) && !clients.connections[index].isPaused
-            (held.isParked, held.dropsOutput) = (
-                blocking.waiters[client] != nil, clients.connections[index].dropsOutput
-            )
-            replication.settleHeldWrites(
-                of: client, held, by: offsets, replies: &clients.connections[index].reply)
-            performReplicationActions()
-        }
     }
 
     /// Whether a client's earlier writes may still be on their way to other cores, so that an offset would not count them.

@@ -27,7 +27,6 @@ extension CoreState {
         case .migration: runMigrationFeature()
         case .snapshots: runSnapshotsFeature()
         case .pause: runPauseFeature()
-        case .replication: runReplicationFeature()
         default: preconditionFailure("the request path runs this feature")
         }
     }
@@ -40,7 +39,6 @@ extension CoreState {
         case .migration: migrationFeatureDeadline()
         case .snapshots: snapshotsFeatureDeadline()
         case .pause: isInUse(.pause) ? base.instant.advanced(byMillis: pause.remaining(at: pauseTime)) : nil
-        case .replication: replicationFeatureDeadline()
         default: preconditionFailure("the request path runs this feature")
         }
     }

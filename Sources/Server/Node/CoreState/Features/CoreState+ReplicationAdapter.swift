@@ -2,15 +2,12 @@ import Commands
 import Hooks
 import Keyspace
 import Links
+import Reactor
 import Replication
 import Wire
 
 extension CoreState {
-    // MARK: The loop
-
     var isReplicationInUse: Bool { replication.isInUse }
-
-    // MARK: Calling the feature
 
     @discardableResult
     package mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result)
@@ -18,7 +15,7 @@ extension CoreState {
     {
         setReplicationInputs()
         let result = body(&replication, &links)
-        controlPlane.performReplicationActions(on: &self)
+        performReplicationActions()
         return result
     }
 
@@ -33,6 +30,58 @@ extension CoreState {
             inputs.usedBytes = base.node.usedBytes
         }
         replication.inputs = inputs
+    }
+
+    mutating func runReplicationFeature() {
+        guard replication.isInUse else { return }
+        withReplication { replication, _ in replication.tick() }
+        advancePrimaryLink()
+        if base.id == .first { withReplication { $0.coordinate(&$1) } }
+        if replication.hasWaits { settleReplicaWaits() }
+    }
+
+    mutating func replicationFeatureDeadline() -> Instant? {
+        guard replication.isInUse else { return nil }
+        return replication.deadline(
+            at: base.instant, isLoading: snapshots.isLoading, canSendFrames: canSendFrames)
+    }
+
+    package mutating func receive(forReplication message: ReplicationMessage) {
+        setReplicationInputs()
+        replication.receive(message, links: &links, shard: &own.shard)
+        performReplicationActions()
+    }
+
+    /// An action may call the feature again, as a step on one core does. That call's actions come before the rest of these.
+    package mutating func performReplicationActions() {
+        if replication.isInUse { base.active.insert(.replication) }
+        guard !replication.actions.isEmpty else { return }
+        var actions = Actions<ReplicationMessage, ReplicationRequest>()
+        swap(&actions, &replication.actions)
+        while let action = actions.next() {
+            if let request = perform(action, deliver: { $0.receive(forReplication: $1) }) {
+                controlPlane.serve(request, on: &self)
+            }
+        }
+        swap(&actions, &replication.actions)
+    }
+
+    private mutating func settleReplicaWaits() {
+        let offsets = replication.offsetsAwaitingAck()
+        withReplication { replication, _ in replication.settleWaits(by: offsets) }
+        own.publishEffects(base)
+        for client in replication.clientsWithHeldWrites {
+            let (index, flags) = (client.index, clients.connections[client.index].flags)
+            var held = HeldClient()
+            held.isExecuting = flags.contains(.executing) || !clients.connections[index].order.isEmpty
+            held.isBlocked = flags.contains(.blocked) && !clients.connections[index].isPaused
+            (held.isParked, held.dropsOutput) = (
+                blocking.waiters[client] != nil, clients.connections[index].dropsOutput
+            )
+            replication.settleHeldWrites(
+                of: client, held, by: offsets, replies: &clients.connections[index].reply)
+            performReplicationActions()
+        }
     }
 
     // MARK: Settings and conditions

@@ -103,8 +103,9 @@ extension CoreState {
         case .compression: runCompressionFeature()
         case .diskWaits: endDiskWaits()
         case .blocking: lookAfterWaiters()
+        case .replication: runReplicationFeature()
         case .caching: runCachingFeature()
-        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication:
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause:
             controlPlane.runFeature(feature, on: &self)
         }
     }
@@ -116,8 +117,9 @@ extension CoreState {
         case .compression: compressionDeadline
         case .diskWaits: base.instant.advanced(byMillis: 1)
         case .blocking: waitersDeadline
+        case .replication: replicationFeatureDeadline()
         case .caching: cachingFeatureDeadline()
-        case .aof, .cluster, .regions, .migration, .snapshots, .pause, .replication:
+        case .aof, .cluster, .regions, .migration, .snapshots, .pause:
             controlPlane.featureDeadline(feature, on: &self)
         }
     }

@@ -37,7 +37,7 @@ extension CoreState {
             return execInPlace(index, transaction)
         }
         if !isDivided, !staysHere, !transaction.changesNode,
-            let shards = shardsWorthBorrowing(for: transaction.commands.body)
+            let shards = base.shardsWorthBorrowing(for: transaction.commands.body)
         {
             return execInPlace(index, transaction, on: shards)
         }
@@ -45,30 +45,6 @@ extension CoreState {
         execDivided(index, transaction, verdict)
         return .goOn
     }
-
-    /// The shards of a transaction that would spend most of its time on round trips between them, as for COPY; nil for any other.
-    private func shardsWorthBorrowing(for queued: borrowing HopBatch.Body) -> ShardSet? {
-        guard base.coreCount > 1, Self.borrowingCounts.contains(queued.requests.count) else { return nil }
-        var (shards, roundTrips) = (ShardSet(base.id), 0)
-        for place in queued.requests.indices {
-            let request = queued.requests[place]
-            let call = queued.call(of: request, at: base.now, base.tuning)
-            let profile = base.commands.profile(of: request.command)
-            if profile.route == .multiKey, base.division(of: call, profile) == .indivisible {
-                roundTrips += 1
-            }
-            for key in call.keyIndices {
-                shards.insert(base.owner(of: call.arguments[key]), coreCount: base.coreCount)
-            }
-        }
-        let least = max(
-            Self.borrowingCounts.lowerBound, shards.count(coreCount: base.coreCount),
-            queued.requests.count / 16)
-        return roundTrips >= least ? shards : nil
-    }
-
-    /// Borrowed shards serve nobody else, so a longer transaction locks only its keys.
-    private static var borrowingCounts: ClosedRange<Int> { 16...16_384 }
 
     /// Admits a transaction as a whole. Nil if it may go on.
     private mutating func admit(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress? {
