@@ -25,6 +25,9 @@ public func fuzzRequestParser(_ start: UnsafePointer<UInt8>, _ count: Int) -> CI
         maxBulkLength: choice & 1 == 0 ? 512 << 20 : 20, maxInlineLength: choice & 2 == 0 ? 64 << 10 : 24)
     limits.isAuthenticated = choice & 4 == 0
 
+    let key = unsafe RawSpan(_unsafeStart: start, byteCount: count)
+    expect(Slot.of(key: key) == Slot.byTables(key), "the slot depends on the processor")
+
     let whole = parse(stream, limits) { _ in stream.count }
     let dripped = parse(stream, limits) { _ in 1 }
     expectSame(whole, dripped)
