@@ -52,7 +52,7 @@ extension DumpPayload {
             return nil
         }
         // An element takes at most one byte more here than in a pack, and only if it has 64.
-        let isLongList = type == 1 && shard.isTooLargeToPack(listBytes: end - end / 64 - 16)
+        let isLongList = type == RDBType.list && shard.isTooLargeToPack(listBytes: end - end / 64 - 16)
         guard isLongList || kind == .stream || end > 8 * RDBSplitter.pieceBytes else { return nil }
         var cursor = RDBCursor(payload.extracting(0..<end), at: 1)
         var decoder = CollectionDecoder(type: type, version: version(of: payload))

@@ -39,7 +39,7 @@ struct CollectionDecoder: ~Copyable {
     mutating func moveShortElements(
         _ cursor: inout RDBCursor, to value: inout PartialValue, in shard: inout Shard
     ) -> Bool {
-        guard layout.type == 1, let left = layout.shortElementsLeft else { return true }
+        guard layout.type == RDBType.list, let left = layout.shortElementsLeft else { return true }
         guard
             let taken = shard.append(prefixed: cursor.bytes.from(cursor.offset), atMost: left, toList: &value)
         else { return false }
@@ -70,7 +70,7 @@ struct PieceDecoder: ~Copyable {
     /// The bytes of a string that the last piece held.
     private(set) var text = ByteBuffer()
     private var string: RDBString?
-    private var collection = CollectionDecoder(type: 1, version: 0)
+    private var collection = CollectionDecoder(type: RDBType.list, version: 0)
     private var unpacker = LZFStream(length: 0)
 
     mutating func decode(_ piece: RDBPiece, in window: borrowing ByteBuffer, version: Int) throws(RDBError) {

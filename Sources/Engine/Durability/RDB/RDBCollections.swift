@@ -14,12 +14,15 @@ extension RDB {
     /// What a type's number holds; nil for one that is not supported.
     static func kind(ofType type: UInt8) -> ValueKind? {
         switch type {
-        case 0: .string
-        case 1, 10, 14, 18: .list
-        case 2, 11, 20: .set
-        case 3, 5, 12, 17: .sortedSet
-        case 4, 9, 13, 16, 22...25: .hash
-        case 15, 19, 21, 26, 27: .stream
+        case RDBType.string: .string
+        case RDBType.list, RDBType.listZiplist, RDBType.listOfZiplists, RDBType.listOfListpacks: .list
+        case RDBType.set, RDBType.setIntset, RDBType.setListpack: .set
+        case RDBType.sortedSetOfTexts, RDBType.sortedSet, RDBType.sortedSetZiplist, RDBType.sortedSetListpack:
+            .sortedSet
+        case RDBType.hash, RDBType.hashZipmap, RDBType.hashZiplist, RDBType.hashListpack,
+            RDBType.hashWithDeadlines...RDBType.hashListpackWithEarliestDeadline:
+            .hash
+        case RDBType.stream1, RDBType.stream2, RDBType.stream3, RDBType.stream4, RDBType.stream5: .stream
         default: nil
         }
     }
@@ -31,21 +34,23 @@ extension RDBCursor {
         guard let kind = RDB.kind(ofType: type), kind != .string else { throw .typeNotHeld(type) }
         var image = CollectionImage(kind: kind)
         switch type {
-        case 15, 19, 21, 26, 27:
+        case RDBType.stream1, RDBType.stream2, RDBType.stream3, RDBType.stream4, RDBType.stream5:
             var decoder = CollectionDecoder(type: type, version: version)
             try decoder.decode(&self, until: .max, into: &image)
-        case 9: try readPacked(.zipmap, into: &image)
-        case 10, 12, 13: try readPacked(.ziplist, into: &image)
-        case 11: try readPacked(.intset, into: &image)
-        case 16, 17, 20: try readPacked(.listpack, into: &image)
-        case 23, 25:
-            if type == 25 { try skip(8) }
+        case RDBType.hashZipmap: try readPacked(.zipmap, into: &image)
+        case RDBType.listZiplist, RDBType.sortedSetZiplist, RDBType.hashZiplist:
+            try readPacked(.ziplist, into: &image)
+        case RDBType.setIntset: try readPacked(.intset, into: &image)
+        case RDBType.hashListpack, RDBType.sortedSetListpack, RDBType.setListpack:
+            try readPacked(.listpack, into: &image)
+        case RDBType.hashListpackWithDeadlines, RDBType.hashListpackWithEarliestDeadline:
+            if type == RDBType.hashListpackWithEarliestDeadline { try skip(8) }
             try readPacked(.listpack, hasDeadlines: true, into: &image)
         default:
             var elements = ElementReader(type: type, version: version)
-            if type == 24 { try elements.readDeadlineBase(&self) }
+            if type == RDBType.hashWithEarliestDeadline { try elements.readDeadlineBase(&self) }
             var left = try count()
-            let hasShortForm = type <= 5 && type != 3
+            let hasShortForm = type <= RDBType.sortedSet && type != RDBType.sortedSetOfTexts
             if hasShortForm { reserve(left, in: &image) }
             while left > 0 {
                 if hasShortForm { left -= readShortElements(atMost: left, into: &image) }
@@ -157,19 +162,21 @@ struct ElementReader: ~Copyable {
 
     /// A member, a field with its value, or a node of a list.
     mutating func read(_ cursor: inout RDBCursor, into image: inout CollectionImage) throws(RDBError) {
-        if type == 14 { return try cursor.readPacked(.ziplist, into: &image) }
-        if type == 18 { return try cursor.readQuicklistNode(into: &image) }
+        if type == RDBType.listOfZiplists { return try cursor.readPacked(.ziplist, into: &image) }
+        if type == RDBType.listOfListpacks { return try cursor.readQuicklistNode(into: &image) }
         // A huge element must not be held here too while the shard copies it from the image.
         defer { if key.count + value.count > 1 << 20 { key = ByteBuffer(); value = ByteBuffer() } }
-        var deadline = type == 24 || type == 22 && !isValkey ? try cursor.length() : 0
+        var deadline =
+            type == RDBType.hashWithEarliestDeadline || type == RDBType.hashWithDeadlines && !isValkey
+            ? try cursor.length() : 0
         if deadline != 0 { deadline &+= deadlineBase }
-        if type <= 5, try readPlain(&cursor, into: &image) { return }
+        if type <= RDBType.sortedSet, try readPlain(&cursor, into: &image) { return }
         try cursor.readText(into: &key)
         switch image.kind {
-        case .sortedSet: image.append(key.bytes, score: try cursor.score(isBinary: type == 5))
+        case .sortedSet: image.append(key.bytes, score: try cursor.score(isBinary: type == RDBType.sortedSet))
         case .hash:
             try cursor.readText(into: &value)
-            if type == 22, isValkey { deadline = try cursor.littleEndian(8) }
+            if type == RDBType.hashWithDeadlines, isValkey { deadline = try cursor.littleEndian(8) }
             image.append(key.bytes, value: value.bytes)
             if deadline != 0, deadline != .max { try image.setDeadline(of: key.bytes, checking: deadline) }
         default: image.append(key.bytes)
@@ -185,7 +192,7 @@ struct ElementReader: ~Copyable {
         guard case .plain(let range) = try ahead.string() else { return false }
         let key = cursor.bytes.extracting(range)
         switch image.kind {
-        case .sortedSet: image.append(key, score: try ahead.score(isBinary: type == 5))
+        case .sortedSet: image.append(key, score: try ahead.score(isBinary: type == RDBType.sortedSet))
         case .hash:
             try ahead.readText(into: &value)
             image.append(key, value: value.bytes)

@@ -23,7 +23,10 @@ struct RDBLayout: Sendable {
     /// Whether a type's values consist of parts. The others are one string, or not supported.
     static func hasParts(_ type: UInt8) -> Bool {
         switch type {
-        case 1...5, 14, 15, 18, 19, 21, 22, 24, 26, 27: true
+        case RDBType.list...RDBType.sortedSet, RDBType.listOfZiplists, RDBType.stream1,
+            RDBType.listOfListpacks, RDBType.stream2, RDBType.stream3, RDBType.hashWithDeadlines,
+            RDBType.hashWithEarliestDeadline, RDBType.stream4, RDBType.stream5:
+            true
         default: false
         }
     }
@@ -33,17 +36,19 @@ struct RDBLayout: Sendable {
         (self.type, self.version) = (type, version)
         if RDB.kind(ofType: type) == .stream {
             steps = [(.group, nil), (.streamSummary, 1), (.streamNode, nil)]
-            if type >= 26 { steps.insert((.producers, 1), at: 0) }
+            if type >= RDBType.stream4 { steps.insert((.producers, 1), at: 0) }
         } else {
             steps = [(.element, nil)]
-            if type == 24 { steps.append((.deadlineBase, 1)) }
+            if type == RDBType.hashWithEarliestDeadline { steps.append((.deadlineBase, 1)) }
         }
     }
 
     var isComplete: Bool { steps.isEmpty }
 
     /// How many elements come next, if the type is one that `readShortElements` reads.
-    var shortElementsLeft: Int? { type <= 5 && type != 3 ? steps.last?.left : nil }
+    var shortElementsLeft: Int? {
+        type <= RDBType.sortedSet && type != RDBType.sortedSetOfTexts ? steps.last?.left : nil
+    }
 
     /// The caller has read so many of those.
     mutating func pass(shortElements count: Int) {
@@ -62,7 +67,7 @@ struct RDBLayout: Sendable {
         try cursor.skip(part, type: type, version: version)
         setLeft(left - 1)
         if part == .group {
-            if type >= 27 { steps.append((.returnedID, nil)) }
+            if type >= RDBType.stream5 { steps.append((.returnedID, nil)) }
             steps += [(.consumer, nil), (.pendingEntry, nil)]
         } else if part == .consumer {
             steps.append((.heldID, nil))
@@ -83,16 +88,16 @@ extension RDBCursor {
         case .element: try skipElement(type: type, version: version)
         case .streamNode: for _ in 0..<2 { _ = try string() }
         // How many entries, and the last one's ID; from type 19 on the first's, the largest deleted, and how many ever.
-        case .streamSummary: for _ in 0..<(type == 15 ? 3 : 8) { _ = try length() }
+        case .streamSummary: for _ in 0..<(type == RDBType.stream1 ? 3 : 8) { _ = try length() }
         case .group:
             _ = try string()
-            for _ in 0..<(type == 15 ? 2 : 3) { _ = try length() }
+            for _ in 0..<(type == RDBType.stream1 ? 2 : 3) { _ = try length() }
         case .pendingEntry:
             try skip(16 + 8)
             _ = try length()
         case .consumer:
             _ = try string()
-            try skip(type >= 21 ? 16 : 8)
+            try skip(type >= RDBType.stream3 ? 16 : 8)
         case .heldID, .returnedID: try skip(16)
         case .producers: try skipProducers()
         }

@@ -3,15 +3,19 @@ extension RDBCursor {
     /// Passes over a value.
     mutating func skipValue(type: UInt8, version: Int) throws(RDBError) {
         switch type {
-        case 0, 9, 10, 11, 12, 13, 16, 17, 20, 23: _ = try string()
-        case 1...5, 14, 18, 22, 24:
-            if type == 24 { try skip(8) }
+        case RDBType.string, RDBType.hashZipmap, RDBType.listZiplist, RDBType.setIntset,
+            RDBType.sortedSetZiplist, RDBType.hashZiplist, RDBType.hashListpack, RDBType.sortedSetListpack,
+            RDBType.setListpack, RDBType.hashListpackWithDeadlines:
+            _ = try string()
+        case RDBType.list...RDBType.sortedSet, RDBType.listOfZiplists, RDBType.listOfListpacks,
+            RDBType.hashWithDeadlines, RDBType.hashWithEarliestDeadline:
+            if type == RDBType.hashWithEarliestDeadline { try skip(8) }
             for _ in 0..<(try count()) { try skipElement(type: type, version: version) }
         case 7: try skipModule()
-        case 15, 19, 21, 26, 27:
+        case RDBType.stream1, RDBType.stream2, RDBType.stream3, RDBType.stream4, RDBType.stream5:
             var layout = RDBLayout(type: type, version: version)
             while !layout.isComplete { try layout.skip(&self) }
-        case 25:
+        case RDBType.hashListpackWithEarliestDeadline:
             try skip(8)
             _ = try string()
         case 28: try skipArray()
@@ -22,17 +26,17 @@ extension RDBCursor {
     /// Passes over a member, a field with its value, or a node of a list.
     @inline(__always)
     mutating func skipElement(type: UInt8, version: Int) throws(RDBError) {
-        let isValkeyHash = type == 22 && version == RDB.valkeyVersion
+        let isValkeyHash = type == RDBType.hashWithDeadlines && version == RDB.valkeyVersion
         // How a node is packed, or a field's deadline.
-        if type >= 18, !isValkeyHash { _ = try length() }
+        if type >= RDBType.listOfListpacks, !isValkeyHash { _ = try length() }
         _ = try string()
         switch type {
-        case 3:
+        case RDBType.sortedSetOfTexts:
             // One byte says how long the score's text is; the last three values stand for NaN and the infinities.
             let length = try byte()
             if length < 253 { try skip(Int(length)) }
-        case 5: try skip(8)
-        case 4, 22, 24:
+        case RDBType.sortedSet: try skip(8)
+        case RDBType.hash, RDBType.hashWithDeadlines, RDBType.hashWithEarliestDeadline:
             _ = try string()
             if isValkeyHash { try skip(8) }
         default: break

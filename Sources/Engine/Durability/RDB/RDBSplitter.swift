@@ -45,7 +45,7 @@ struct RDBSplitter: Sendable {
     }
 
     private var stage = Stage.betweenEntries
-    private var layout = RDBLayout(type: 1, version: 0)
+    private var layout = RDBLayout(type: RDBType.list, version: 0)
     /// Of the entry that is being split, or was last: its key, and where in the file it begins.
     private(set) var key: [UInt8] = []
     private(set) var entryOffset = 0

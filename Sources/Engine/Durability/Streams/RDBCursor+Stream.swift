@@ -26,7 +26,7 @@ struct StreamDecoder: ~Copyable {
             try finishGroup()
             let (name, lastID) = (try cursor.unpacked(), try cursor.streamID())
             let read =
-                type > 15
+                type > RDBType.stream1
                 ? Int64(bitPattern: try cursor.length()) : summary.entriesAdded(through: lastID) ?? -1
             image.append(.group(name), StreamGroup(lastID: lastID, entriesRead: read).bytes)
             (group, hasUnnamedConsumer) = (name, false)
@@ -39,7 +39,7 @@ struct StreamDecoder: ~Copyable {
         case .consumer:
             consumer = try cursor.unpacked()
             let seen = Int64(bitPattern: try cursor.littleEndian(8))
-            let active = type >= 21 ? Int64(bitPattern: try cursor.littleEndian(8)) : seen
+            let active = type >= RDBType.stream3 ? Int64(bitPattern: try cursor.littleEndian(8)) : seen
             image.append(
                 .consumer(consumer, of: group),
                 ConsumerTimes(seenMillis: seen, activeMillis: active).bytes)
@@ -94,7 +94,7 @@ struct StreamDecoder: ~Copyable {
         var header = StreamHeader()
         (header.lastID, header.entriesAdded) = (try cursor.streamID(), Int64(summary.length))
         guard header.lastID >= nodes.lastID else { throw .value("a stream has an entry after its last ID") }
-        if type > 15 {
+        if type > RDBType.stream1 {
             _ = try cursor.streamID()
             header.maxDeletedID = try cursor.streamID()
             header.entriesAdded = Int64(clamping: try cursor.length())

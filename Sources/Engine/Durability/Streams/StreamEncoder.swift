@@ -9,7 +9,7 @@ import Wire
 /// A listpack holds `entries | deleted | fields | the first entry's field names | 0`, then for each entry
 /// `flags | ID minus the first ID (2) | [fields] | [name] value ... | items before this one`.
 struct StreamEncoder {
-    static var type: UInt8 { 19 }
+    static var type: UInt8 { RDBType.stream2 }
     /// Flags of an entry.
     static let isDeleted: Int64 = 1
     static let hasSameFields: Int64 = 2
