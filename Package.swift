@@ -94,21 +94,24 @@ func module(
         exclude: exclude, swiftSettings: house + (optimization?.settings ?? []))
 }
 
-/// The tests of a module, in Tests.
-func tests(_ name: String, also: [Target.Dependency] = []) -> Target {
-    .testTarget(
-        name: "\(name)Tests", dependencies: [.target(name: name), "TestSupport"] + also, swiftSettings: house)
+/// The tests of the module in a folder such as `Engine/Wire`. They lie in the same layer of Tests.
+func tests(_ folder: String, also: [Target.Dependency] = ["TestSupport"]) -> Target {
+    let name = String(folder.drop { $0 != "/" }.dropFirst())
+    return .testTarget(
+        name: "\(name)Tests", dependencies: [.target(name: name)] + also, path: "Tests/\(folder)Tests",
+        swiftSettings: house)
 }
 
 /// The simulation is a test target, or for `Tests/simulate` a program, which builds without the other tests.
 let simulation: Target =
     Context.environment["CORONET_SIMULATOR"] == nil
     ? .testTarget(
-        name: "SimulationTests", dependencies: ["NodeControl"], exclude: ["Simulate.swift"],
+        name: "SimulationTests", dependencies: ["NodeControl"], path: "Tests/Server/SimulationTests",
+        exclude: ["Simulate.swift"],
         swiftSettings: house)
     : .executableTarget(
         name: "simulate", dependencies: belowFeatures + features + ["Buffers", "Node", "NodeControl"],
-        path: "Tests/SimulationTests", exclude: ["SimulationTests.swift"], swiftSettings: house)
+        path: "Tests/Server/SimulationTests", exclude: ["SimulationTests.swift"], swiftSettings: house)
 
 let package = Package(
     name: "coronet",
@@ -271,10 +274,11 @@ let package = Package(
                     condition: .when(traits: ["ClientTracing"])),
             ]),
         module("Client/CoronetCache", clientDependencies + ["CoronetClient"]),
-        .testTarget(name: "CoronetClientTests", dependencies: ["CoronetClient"], swiftSettings: house),
-        .testTarget(name: "CoronetCacheTests", dependencies: ["CoronetCache"], swiftSettings: house),
+        tests("Client/CoronetClient", also: []),
+        tests("Client/CoronetCache", also: []),
         .executableTarget(
-            name: "client-checks", dependencies: ["CoronetClient", "CoronetCache"], path: "Tests/ClientChecks"
+            name: "client-checks", dependencies: ["CoronetClient", "CoronetCache"],
+            path: "Tests/Client/ClientChecks"
         ),
 
         // The programs.
@@ -305,23 +309,26 @@ let package = Package(
             dependencies: ["Node", "NodeControl", "PerfSupport", "Reactor", "Service", "Wire"],
             path: "perf/many-cores", exclude: ["README.md", "count"], swiftSettings: house),
 
-        // Tests mirror Sources/ by name.
-        .target(name: "TestSupport", dependencies: ["Keyspace"], path: "Tests/Support", swiftSettings: house),
-        tests("Access"), tests("Admin"), tests("Bench"), tests("Buffers"), tests("CacheTables"),
-        tests("Caching"),
-        tests("Cluster"),
-        tests("ClusterAdmin"), tests("ClusterProtocol", also: ["ClusterAdmin"]), tests("Commands"),
-        tests("Compression"),
-        tests("Configuration"), tests("Doctor"), tests("Durability"), tests("Etcd"),
-        tests("FollowPostgres"),
-        tests("Hooks"),
-        tests("Journal"), tests("Keyspace"), tests("Links"), tests("Memcached"), tests("Memory"),
-        tests("KeyGroups"), tests("MemoryBudget"),
-        tests("Migration"), tests("Monitoring"), tests("Node", also: ["NodeControl"]), tests("NodeProgram"),
-        tests("Persistence"),
-        tests("Placement"), tests("Proxy"), tests("PubSub"), tests("Reactor"), tests("Regions"),
-        tests("Replication"),
-        tests("ReplicationProtocol"), tests("Scripting"), tests("Service"), tests("Wire"),
+        // Tests mirror Sources/ by layer and name.
+        .target(
+            name: "TestSupport", dependencies: ["Keyspace"], path: "Tests/Engine/TestSupport",
+            swiftSettings: house),
+        tests("Engine/CacheTables"), tests("Engine/Commands"), tests("Engine/Durability"),
+        tests("Engine/Keyspace"), tests("Engine/Memcached"), tests("Engine/Memory"), tests("Engine/Reactor"),
+        tests("Engine/Wire"),
+        tests("Protocols/ClusterProtocol", also: ["TestSupport", "ClusterAdmin"]),
+        tests("Protocols/ReplicationProtocol"),
+        tests("Platform/Access"), tests("Platform/Configuration"), tests("Platform/Hooks"),
+        tests("Platform/Journal"), tests("Platform/Links"), tests("Platform/Service"),
+        tests("Features/Admin"), tests("Features/Caching"), tests("Features/Cluster"),
+        tests("Features/Compression"), tests("Features/KeyGroups"), tests("Features/MemoryBudget"),
+        tests("Features/Migration"), tests("Features/Persistence"), tests("Features/Placement"),
+        tests("Features/PubSub"), tests("Features/Regions"), tests("Features/Replication"),
+        tests("Features/Scripting"),
+        tests("Server/Buffers"), tests("Server/NodeProgram"),
+        tests("Server/Node", also: ["TestSupport", "NodeControl"]),
+        tests("Tools/Bench"), tests("Tools/ClusterAdmin"), tests("Tools/Doctor"), tests("Tools/Etcd"),
+        tests("Tools/FollowPostgres"), tests("Tools/Monitoring"), tests("Tools/Proxy"),
         .testTarget(name: "TidyTests", swiftSettings: house), simulation,
     ]
 )

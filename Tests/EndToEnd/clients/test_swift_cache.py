@@ -1,4 +1,4 @@
-"""CoronetCache with Coronet's leases, in a cluster, and with its mutex on redis-server. The Swift side is Tests/ClientChecks."""
+"""CoronetCache with Coronet's leases, in a cluster, and with its mutex on redis-server. The Swift side is Tests/Client/ClientChecks."""
 
 import contextlib
 

@@ -1,4 +1,4 @@
-"""CoronetClient against Coronet, redis-server, Sentinel and servers that misbehave. The Swift side is Tests/ClientChecks."""
+"""CoronetClient against Coronet, redis-server, Sentinel and servers that misbehave. The Swift side is Tests/Client/ClientChecks."""
 
 import contextlib
 import re
@@ -54,7 +54,7 @@ def test_every_generated_command_is_checked():
 
     generated = names(r"public func (\w+)", "Sources/Client/CoronetClient/Generated/*.swift")
     assert len(generated) > 200
-    assert generated - names(r"client\.(\w+)\(", "Tests/ClientChecks/Typed*.swift") == set(), "call these in Typed*.swift"
+    assert generated - names(r"client\.(\w+)\(", "Tests/Client/ClientChecks/Typed*.swift") == set(), "call these in Typed*.swift"
 
 
 def test_typed_commands(start):

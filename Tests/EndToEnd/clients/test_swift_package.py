@@ -44,7 +44,7 @@ def build(tmp_path_factory):
             shutil.copy(settings.ROOT / name, library / name)
     for step in (["init"], ["add", "."], ["commit", "-m", "Release"], ["tag", "1.0.0"]):
         run("git", "-c", "user.name=test", "-c", "user.email=test@localhost", *step, cwd=library)
-    shutil.copytree(settings.ROOT / "Tests/ClientPackage", application / "Sources/application")
+    shutil.copytree(settings.ROOT / "Tests/Client/ClientPackage", application / "Sources/application")
 
     def build_with(traits):
         (application / "Package.swift").write_text(MANIFEST % (library, traits))
@@ -98,10 +98,10 @@ package.targets.append(
 
 @pytest.fixture(scope="module")
 def example(tmp_path_factory):
-    """Builds Examples/Orders, and Tests/ClientTracing with the same traits. Gives the folder of the programs."""
+    """Builds Examples/Orders, and Tests/Client/ClientTracing with the same traits. Gives the folder of the programs."""
     top = tmp_path_factory.mktemp("example")
     shutil.copytree(settings.ROOT / "Examples/Orders/Sources", top / "Sources")
-    shutil.copytree(settings.ROOT / "Tests/ClientTracing", top / "Spans")
+    shutil.copytree(settings.ROOT / "Tests/Client/ClientTracing", top / "Spans")
     manifest = (settings.ROOT / "Examples/Orders/Package.swift").read_text()
     (top / "Package.swift").write_text(manifest.replace("../..", str(settings.ROOT)) + SPANS_TARGET)
     run("swift", "build", "-debug-info-format", "none", cwd=top)

@@ -113,7 +113,7 @@ def test_killed_while_it_floods(server):
 
 
 def test_idle_timeout(start, cores):
-    """`timeout 1` closes the idle. That it spares the busy takes a clock that no stall moves: see `theIdleAreClosed` in Tests/NodeTests."""
+    """`timeout 1` closes the idle. That it spares the busy takes a clock that no stall moves: see `theIdleAreClosed` in Tests/Server/NodeTests."""
     with start(cores=cores).connect() as idle:
         began = time.monotonic()
         assert idle.ask("CONFIG", "SET", "timeout", 1) == b"OK"

@@ -1,4 +1,4 @@
-"""Runs a scenario of Tests/ClientChecks, the Swift program that uses CoronetClient and CoronetCache."""
+"""Runs a scenario of Tests/Client/ClientChecks, the Swift program that uses CoronetClient and CoronetCache."""
 
 import contextlib
 import os

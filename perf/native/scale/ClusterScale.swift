@@ -1,4 +1,4 @@
-// The program of perf/cluster-scale: runs the scenario of Tests/ClusterProtocolTests/Scale at each size, and prints what it counts.
+// The program of perf/cluster-scale: runs the scenario of Tests/Protocols/ClusterProtocolTests/Scale at each size, and prints what it counts.
 import Glibc
 
 @main struct ClusterScale {

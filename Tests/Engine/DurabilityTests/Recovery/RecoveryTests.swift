@@ -6,7 +6,7 @@ import Testing
 @Suite struct RecoveryTests {
     /// The rows of the table in Recovery.md, cells without blanks around them.
     private func table() throws -> [[String]] {
-        let here = #filePath.split(separator: "/").dropLast(4).joined(separator: "/")
+        let here = #filePath.split(separator: "/").dropLast(5).joined(separator: "/")
         let path = "/\(here)/Sources/Engine/Durability/Recovery/Recovery.md"
         let file = try unsafe #require(unsafe fopen(path, "r"))
         defer { unsafe fclose(file) }
