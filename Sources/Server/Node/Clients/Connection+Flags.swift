@@ -1,6 +1,6 @@
 extension Connection {
     /// States that are on or off.
-    package struct Flags: OptionSet {
+    @usableFromInline @frozen package struct Flags: OptionSet {
         /// Gives each flag its bit. A flag that only one file cares about is described there.
         enum Bit: UInt64, CaseIterable {
             case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
@@ -14,9 +14,9 @@ extension Connection {
             case dropsOutput, sendsCopies, importSource
         }
 
-        package let rawValue: UInt64
+        @usableFromInline package let rawValue: UInt64
 
-        package init(rawValue: UInt64) { self.rawValue = rawValue }
+        @inlinable package init(rawValue: UInt64) { self.rawValue = rawValue }
 
         /// This place of the table is in use.
         package static var open: Self { Self(.open) }
@@ -117,6 +117,6 @@ extension Connection.Flags {
     init(_ bit: Bit) { self.init(rawValue: 1 &<< bit.rawValue) }
 
     /// Whether at least one of `others` is there.
-    @inline(__always)
+    @inlinable @inline(__always)
     package func contains(anyOf others: Self) -> Bool { !isDisjoint(with: others) }
 }

@@ -14,7 +14,7 @@ import Wire
 ///
 /// An idle connection owns no buffers: the reply buffer is lent from the core's pool while there is something to
 /// say, and the query buffer exists only while a request is incomplete or has to wait.
-package struct Connection: ~Copyable {
+@usableFromInline package struct Connection: ~Copyable {
     package var socket: SocketID
     /// Of the socket, to ask the kernel for its addresses.
     var descriptor: Int32

@@ -2,19 +2,21 @@ import BasicContainers
 import Hooks
 
 /// The connections of one core. A free place has a connection without a socket.
-package struct ConnectionTable: ~Copyable {
+@usableFromInline package struct ConnectionTable: ~Copyable {
     /// A table of up to so many places is not worth shrinking.
     static var placesKept: Int { 1024 }
 
-    private var places = UniqueArray<Connection>()
+    @usableFromInline var places = UniqueArray<Connection>()
 
-    package subscript(index: ConnectionIndex) -> Connection {
+    @inlinable package subscript(index: ConnectionIndex) -> Connection {
         @inline(__always) _read { yield places[index.offset] }
         @inline(__always) _modify { yield &places[index.offset] }
     }
 
-    var count: Int { places.count }
-    package var indices: some Sequence<ConnectionIndex> { (0..<count).lazy.map { ConnectionIndex($0) } }
+    @inlinable var count: Int { places.count }
+    @inlinable package var indices: some Sequence<ConnectionIndex> {
+        (0..<count).lazy.map { ConnectionIndex($0) }
+    }
     var byteCount: Int { places.capacity * MemoryLayout<Connection>.stride }
 
     mutating func makePlace(_ index: ConnectionIndex) {

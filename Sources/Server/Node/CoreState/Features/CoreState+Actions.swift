@@ -1,3 +1,7 @@
+import Cluster
+import Migration
+import Persistence
+import Regions
 import Hooks
 
 extension CoreState {
@@ -10,7 +14,9 @@ extension CoreState {
     }
 
     /// Carries out a feature's action, or returns the request that only the feature's adapter understands.
+    /// It is specialised here for the features of NodeControl, which cannot do that itself.
     /// - Parameter deliver: hands a message to the feature on the core where it has arrived.
+    @_specialize(where Message == MigrationMessage, Request == MigrationRequest)
     package mutating func perform<Message, Request>(
         _ action: Action<Message, Request>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
     ) -> Request? {

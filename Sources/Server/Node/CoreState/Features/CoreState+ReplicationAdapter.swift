@@ -9,7 +9,7 @@ import Wire
 extension CoreState {
     var isReplicationInUse: Bool { replication.isInUse }
 
-    @discardableResult
+    @discardableResult @_specialize(where Result == Void)
     package mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result)
         -> Result
     {
