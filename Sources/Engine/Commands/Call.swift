@@ -3,7 +3,7 @@ public import Wire
 
 /// One command on its way to a shard, with everything its outcome depends on: same call, same shard, same reply.
 /// Not copyable: it is lent down the whole way, and a copy would cost more than a lookup.
-public struct Call: ~Copyable, ~Escapable {
+@frozen public struct Call: ~Copyable, ~Escapable {
     /// Which command.
     public let command: CommandID
     /// Its arguments; the name is argument 0.
@@ -74,6 +74,9 @@ public struct Call: ~Copyable, ~Escapable {
         self.random = random
         self.maxMemory = maxMemory
     }
+
+    /// Without it, each call is destroyed through a value witness, although there is nothing to do.
+    @inlinable deinit {}
 
     /// A larger value can never fit, so a command refuses to build it. Values up to 1 MiB always pass, for transactions and
     /// scripts that may run on a full node. What a primary or the AOF has stored is never refused.

@@ -31,11 +31,12 @@ extension Executor {
         shard.observe(call)
         do throws(CommandError) {
             guard case .get = call.command else { return try getWithNumber(call, on: &shard, reply: &reply) }
-            guard let id = shard.read(call) else {
+            var other: EntryID?
+            if reply.shortString(call.key, call.hash, of: call, in: &shard, other: &other) { return nil }
+            guard let id = other else {
                 reply.null()
                 return nil
             }
-            if reply.shortString(of: id, in: shard) { return nil }
             guard shard.kind(of: id) == .string else { throw .wrongKind }
             return reply.value(of: id, in: &shard, mayPin: true)
         } catch {
@@ -44,15 +45,17 @@ extension Executor {
         return nil
     }
 
-    /// Runs one shard's keys of an MGET. Writes the values without an array header, and reports the length of each.
+    /// Runs one shard's keys of an MGET. Writes the values without an array header, and notes the length of each.
     package static func getEach(
-        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, length: (Int) -> Void
+        _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter,
+        lengths: inout MutableSpan<Int>
     ) {
         shard.observe(call)
-        call.forEachKey(in: &shard, call.reading) { shard, found in
+        call.forEachHash(step: 1, in: &shard) { shard, index, hash in
             let start = reply.buffer.count
-            reply.stringOrNull(found, in: &shard)
-            length(reply.buffer.count - start)
+            reply.stringOrNull(at: index, hash, of: call, in: &shard)
+            lengths[index &- 1] = reply.buffer.count &- start
+            return true
         }
     }
 
@@ -69,15 +72,29 @@ extension ReplyWriter {
     /// Writes one value of an MGET, or that of a GET in a transaction.
     @inline(__always)
     mutating func stringOrNull(_ found: EntryID?, in shard: inout Shard) {
-        if let id = found, shortString(of: id, in: shard) { return }
         guard let id = found, shard.kind(of: id) == .string else { return null() }
         if let pin = value(of: id, in: &shard, mayPin: shard.pins != nil) { place(pin, of: &shard) }
     }
 
-    /// Writes the usual value, or returns false: see `Shard.shortString`.
+    /// Looks up one key of an MGET, and writes its value.
     @inline(__always)
-    fileprivate mutating func shortString(of id: EntryID, in shard: borrowing Shard) -> Bool {
-        guard let value = shard.shortString(of: id) else { return false }
+    mutating func stringOrNull(at index: Int, _ hash: KeyHash, of call: borrowing Call, in shard: inout Shard)
+    {
+        var other: EntryID?
+        if !shortString(call.arguments[index], hash, of: call, in: &shard, other: &other) {
+            stringOrNull(other, in: &shard)
+        }
+    }
+
+    /// Looks a key up and writes the usual value, or returns false: see `Shard.findShortString`.
+    @inline(__always)
+    fileprivate mutating func shortString(
+        _ key: RawSpan, _ hash: KeyHash, of call: borrowing Call, in shard: inout Shard, other: inout EntryID?
+    ) -> Bool {
+        guard
+            let value = shard.findShortString(
+                key, hash, in: call.database, at: call.now, call.reading, other: &other)
+        else { return false }
         bulk(value)
         return true
     }

@@ -125,9 +125,10 @@ package struct ReplyOrder: ~Copyable {
     package mutating func fulfil(_ ticket: UInt32, with bytes: RawSpan, into reply: inout ByteBuffer) {
         let offset = Int(ticket &- headTicket)
         precondition(offset < count, "a reply came for a ticket that nobody awaits")
-        precondition(!places[head + offset].isReady, "a reply came twice")
-        let isWanted = places[head + offset].isWanted
-        awaitedBytes -= UInt32(places[head + offset].length)
+        let place = places[head &+ offset]
+        precondition(!place.isReady, "a reply came twice")
+        let isWanted = place.isWanted
+        awaitedBytes -= UInt32(truncatingIfNeeded: place.length)
         narrowWindow(for: bytes.byteCount)
         if offset == 0 {
             if isWanted { reply.append(bytes) }
@@ -180,9 +181,12 @@ package struct ReplyOrder: ~Copyable {
 
     @inline(__always)
     private mutating func append(_ place: Place) {
-        if end < places.count { places[end] = place } else { places.append(place) }
         bounds.end += 1
+        if end <= places.count { places[end &- 1] = place } else { grow(with: place) }
     }
+
+    @inline(never)
+    private mutating func grow(with place: Place) { places.append(place) }
 
     @inline(__always)
     private mutating func parked(_ bytes: RawSpan) -> Place {

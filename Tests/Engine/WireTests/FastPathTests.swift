@@ -33,9 +33,9 @@ import Testing
     ) -> Bool {
         var fast = [ArgumentRange](repeating: ArgumentRange(offset: 0, length: 0), count: 1 + room)
         let found = atEnd(request, offset: offset) { bytes in
-            var ranges = fast.mutableSpan
-            return RequestParser.wholeRequest(
-                bytes.extracting(first: limits.wholeBytesMax), into: &ranges, at: 1)
+            RequestParser.wholeRequest(bytes.extracting(first: limits.wholeBytesMax), countMax: room) {
+                fast[1 + $0] = $1
+            }
         }
         guard let found else { return false }
         // A request that has been seen in part stays on the general path.

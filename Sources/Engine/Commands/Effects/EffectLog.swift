@@ -142,7 +142,9 @@ public struct EffectLog: ~Copyable {
     }
 
     /// A whole request on a database, in the form of the log.
-    mutating func repeatBytes(_ request: RawSpan, in database: DatabaseIndex, at now: UnixMillis) {
+    @inline(__always) mutating func repeatBytes(
+        _ request: RawSpan, in database: DatabaseIndex, at now: UnixMillis
+    ) {
         enter(database, at: now)
         writer.buffer.append(request)
     }

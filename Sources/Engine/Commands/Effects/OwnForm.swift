@@ -23,18 +23,20 @@ enum OwnForm {
         var end = 8 &+ Int(name.length)
         for index in 1..<count {
             let range = arguments.ranges[index]
-            guard range.length < 1000, end &+ 8 <= available else { return nil }
-            let digits = range.length < 10 ? 1 : range.length < 100 ? 2 : 3
-            guard Int(range.offset) == end &+ 5 &+ digits else { return nil }
+            guard end &+ 8 <= available else { return nil }
+            let (line, gap) = (arguments.bytes.word(at: end), Int(range.offset) &- end)
             // CR LF $ before the digits, CR LF behind.
-            let shift = UInt64(truncatingIfNeeded: 24 &+ 8 &* digits)
-            guard
-                arguments.bytes.word(at: end) & (0xFF_FFFF | 0xFFFF &<< shift) == 0x24_0A0D | 0x0A0D &<< shift
-            else { return nil }
+            if range.length < 10 {
+                guard gap == 6, line & 0xFFFF_00FF_FFFF == 0x0A0D_0024_0A0D else { return nil }
+            } else if range.length < 100 {
+                guard gap == 7, line & 0xFF_FF00_00FF_FFFF == 0x0A_0D00_0024_0A0D else { return nil }
+            } else {
+                guard range.length < 1000, gap == 8, line & 0xFFFF_0000_00FF_FFFF == 0x0A0D_0000_0024_0A0D
+                else { return nil }
+            }
             end = Int(range.offset) &+ Int(range.length)
         }
-        guard end &+ 2 <= available, arguments.bytes.byte(at: end) == 0x0D,
-            arguments.bytes.byte(at: end &+ 1) == 0x0A
+        guard end &+ 2 <= available, arguments.bytes.halfWord(at: end &- 2) >> 16 == 0x0A0D
         else { return nil }
         return end &+ 2
     }

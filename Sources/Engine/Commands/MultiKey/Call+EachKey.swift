@@ -11,6 +11,8 @@ extension Call {
     borrowing func forEachHash(step: Int, in shard: inout Shard, _ body: (inout Shard, Int, KeyHash) -> Bool)
         -> Bool
     {
+        // On many cores, most shares of a command have one key.
+        guard arguments.count != 1 + step else { return body(&shard, 1, hash) }
         var hashes = [16 of KeyHash](repeating: hash)
         var first = 1
         while first < arguments.count {
@@ -39,11 +41,6 @@ extension Call {
     borrowing func forEachKey(
         in shard: inout Shard, _ mode: LookupMode, _ body: (inout Shard, EntryID?) -> Void
     ) {
-        // On many cores, most shares of a command have one key.
-        guard arguments.count != 2 else {
-            let found = shard.find(arguments[1], hash, in: database, at: now, mode)
-            return body(&shard, found)
-        }
         forEachHash(step: 1, in: &shard) { shard, index, hash in
             body(&shard, shard.find(arguments[index], hash, in: database, at: now, mode))
             return true

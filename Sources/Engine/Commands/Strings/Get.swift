@@ -76,6 +76,9 @@ extension Strings {
     /// MGET key [key ...]
     static func mget(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
         reply.array(call.arguments.count - 1)
-        call.forEachKey(in: &shard, call.reading) { shard, found in reply.stringOrNull(found, in: &shard) }
+        call.forEachHash(step: 1, in: &shard) { shard, index, hash in
+            reply.stringOrNull(at: index, hash, of: call, in: &shard)
+            return true
+        }
     }
 }

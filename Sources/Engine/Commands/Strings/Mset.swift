@@ -79,7 +79,6 @@ extension Call {
     fileprivate borrowing func forEachPair(
         in shard: inout Shard, _ take: (inout Shard, RawSpan, KeyHash, RawSpan) -> Bool
     ) -> Bool {
-        guard arguments.count != 3 else { return take(&shard, arguments[1], hash, arguments[2]) }
-        return forEachHash(step: 2, in: &shard) { take(&$0, arguments[$1], $2, arguments[$1 &+ 1]) }
+        forEachHash(step: 2, in: &shard) { take(&$0, arguments[$1], $2, arguments[$1 &+ 1]) }
     }
 }

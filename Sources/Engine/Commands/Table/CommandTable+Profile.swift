@@ -40,7 +40,7 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     }
 
     /// The indices of the keys at fixed positions in a call with this many arguments; empty where it names none.
-    @inlinable
+    @inlinable @inline(__always)
     public func keyIndices(argumentCount: Int) -> KeyIndices {
         guard keys.first > 0, Int(keys.first) < argumentCount else {
             return KeyIndices(first: 0, end: 0, step: 1)

@@ -9,6 +9,32 @@ extension Shard {
     public mutating func find(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis, _ mode: LookupMode
     ) -> EntryID? {
+        lookUp(key, hash, in: index, at: now, mode)
+    }
+
+    /// `find`, which returns the value of a string below 64 KiB that is kept as it is. Any other entry goes to `other`.
+    @_lifetime(&self)
+    package mutating func findShortString(
+        _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis, _ mode: LookupMode,
+        other: inout EntryID?
+    ) -> RawSpan? {
+        guard let id = lookUp(key, hash, in: index, at: now, mode) else { return nil }
+        let entry = Entry(id.handle, arena.addresses)
+        let header = entry.header
+        guard header.isString, header.isShortAndPlain else {
+            other = id
+            return nil
+        }
+        // Unsafe: the bytes are the entry's, which stays where it is as long as nobody else can use the shard.
+        let start = unsafe entry.base + (header.shortKeyOffset &+ key.byteCount)
+        return unsafe _overrideLifetime(
+            RawSpan(_unsafeStart: start, byteCount: header.shortValueLength), mutating: &self)
+    }
+
+    @inline(__always)
+    private mutating func lookUp(
+        _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis, _ mode: LookupMode
+    ) -> EntryID? {
         let found = locate(key, hash, in: index)
         guard let id = found else {
             noteMiss(key, hash, in: index, mode, at: now)

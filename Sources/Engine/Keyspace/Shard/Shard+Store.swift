@@ -21,9 +21,12 @@ extension Shard {
         guard let old else {
             return insert(key, hash, database, value, encoding, expiry, at: now)
         }
-        if overwriteInPlace(old, database, value, encoding, expiry, at: now, touching: touching) {
-            return old
-        }
+        // A call with a constant compiles to less.
+        let isDone =
+            expiry == nil
+            ? overwriteInPlace(old, database, value, encoding, nil, at: now, touching: touching)
+            : overwriteInPlace(old, database, value, encoding, expiry, at: now, touching: touching)
+        if isDone { return old }
         return overwrite(old, key, hash, database, value, encoding, expiry, at: now, touching: touching)
     }
 

@@ -25,19 +25,6 @@ extension Shard {
         return unsafe _overrideLifetime(RawSpan(_unsafeBytes: bytes), borrowing: self)
     }
 
-    /// The value of an entry that has just been found, if that is a string below 64 KiB that is kept as it is.
-    @_lifetime(borrow self)
-    package func shortString(of id: EntryID) -> RawSpan? {
-        assert(Table.holds(id, arena.addresses), "an entry was used after it moved or was removed")
-        let entry = Entry(id.handle, arena.addresses)
-        let header = entry.header
-        guard header.isString, header.isShortAndPlain else { return nil }
-        // Unsafe: the bytes are the entry's, which stays where it is as long as the shard is borrowed.
-        let start = unsafe entry.base + (header.shortKeyOffset &+ header.shortKeyLength)
-        return unsafe _overrideLifetime(
-            RawSpan(_unsafeStart: start, byteCount: header.shortValueLength), borrowing: self)
-    }
-
     /// The entry's value, to be changed in place without changing its length. Counts as a write: the version changes.
     @_lifetime(&self)
     public mutating func mutableValue(of id: EntryID) -> MutableRawSpan {

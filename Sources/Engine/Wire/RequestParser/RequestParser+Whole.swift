@@ -21,19 +21,17 @@ extension RequestParser {
         return length
     }
 
-    /// Parses a request as `next` does between two requests, into ranges that exist already. Nil if it is for `next`.
-    /// - Parameters:
-    ///   - bytes: at most `Limits.wholeBytesMax`.
-    ///   - first: where its ranges go. Those from there on may be overwritten in any case.
+    /// Parses a request as `next` does between two requests, and hands on each argument with its number. Nil if the request is for
+    /// `next`, although some arguments may have been handed on.
+    /// - Parameter bytes: at most `Limits.wholeBytesMax`.
     @inlinable @inline(__always)
-    package static func wholeRequest(
-        _ bytes: RawSpan, into ranges: inout MutableSpan<ArgumentRange>, at first: Int
-    ) -> (length: Int, count: Int)? {
-        guard let (count, start) = number(behind: UInt8(ascii: "*"), at: 0, in: bytes), count > 0, first >= 0,
-            count <= ranges.count &- first
+    package static func wholeRequest(_ bytes: RawSpan, countMax: Int, _ take: (Int, ArgumentRange) -> Void)
+        -> (length: Int, count: Int)?
+    {
+        guard let (count, start) = number(behind: UInt8(ascii: "*"), at: 0, in: bytes), count > 0,
+            count <= countMax
         else { return nil }
-        // Safe: there is room for `count` ranges from `first` on.
-        let length = arguments(count, from: start, in: bytes) { unsafe ranges[unchecked: first &+ $0] = $1 }
+        let length = arguments(count, from: start, in: bytes, take)
         return length > 0 ? (length, count) : nil
     }
 
@@ -67,7 +65,9 @@ extension RequestParser {
         if digit <= 9 { return (digit, position &+ 4) }
         // More than one digit must not start with a zero, so the least line is that of 10.
         let both = excess(of: head, over: 0x0D30_3100 | UInt32(mark))
-        if both & 0xFF <= 8, both >> 8 <= 9 { return (10 &+ (both & 0xFF) &* 10 &+ both >> 8, position &+ 5) }
+        if _fastPath(both & 0xFF <= 8), _fastPath(both >> 8 <= 9) {
+            return (10 &+ (both & 0xFF) &* 10 &+ both >> 8, position &+ 5)
+        }
         let three = excess(of: head, over: 0x3030_3100 | UInt32(mark))
         guard three & 0xFF <= 8, three >> 8 & 0xFF <= 9, three >> 16 <= 9 else { return nil }
         let value = 100 &+ (three & 0xFF) &* 100 &+ (three >> 8 & 0xFF) &* 10 &+ three >> 16

@@ -26,6 +26,17 @@ struct ReusedList<Element>: ~Copyable {
         if count &- 1 < elements.count { elements[count &- 1] = element } else { grow(with: element) }
     }
 
+    /// Appends so many elements, all of which `fill` has to set.
+    @inline(__always)
+    mutating func append(_ added: Int, like sample: Element, _ fill: (inout MutableSpan<Element>) -> Void) {
+        let range = count..<count + added
+        while elements.count < range.upperBound { grow(with: sample) }
+        count = range.upperBound
+        var all = elements.mutableSpan
+        var part = all._mutatingExtracting(range)
+        fill(&part)
+    }
+
     mutating func reserveCapacity(_ count: Int) { elements.reserveCapacity(count) }
 
     @inline(never)

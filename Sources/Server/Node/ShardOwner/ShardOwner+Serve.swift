@@ -63,7 +63,9 @@ extension ShardOwner {
 
     @inline(__always)
     mutating func getEach(_ call: borrowing Call, reply: inout ReplyWriter) {
-        Executor.getEach(call, on: &shard, reply: &reply) { answerLengths.append($0) }
+        answerLengths.append(call.arguments.count &- 1, like: 0) {
+            Executor.getEach(call, on: &shard, reply: &reply, lengths: &$0)
+        }
     }
 
     /// Counts a reply against its client's limit, or abandons it.

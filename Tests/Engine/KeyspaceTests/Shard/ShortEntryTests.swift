@@ -57,7 +57,11 @@ import Testing
             let (found, whole) = (kept.locate(key.raw, hash, in: db0), array(kept.value(of: id)))
             #expect(isAlike && found == id && whole == value)
             var short: [UInt8]?
-            if let bytes = kept.shortString(of: id) { short = array(bytes) }
+            var other: EntryID?
+            if let bytes = kept.findShortString(key.raw, hash, in: db0, at: start, .peek, other: &other) {
+                short = array(bytes)
+            }
+            #expect(other == (short == nil ? id : nil))
             #expect(short == (keyLength < 256 && value.count < 65_536 ? value : nil))
         }
         let complaints = kept.checkInvariants()

@@ -43,8 +43,7 @@ struct RequestBatch: ~Copyable {
     @inline(__always)
     mutating func parseWhole(_ bytes: RawSpan) -> (length: Int, count: Int)? {
         let first = rangeCount
-        var all = ranges.mutableSpan
-        return RequestParser.wholeRequest(bytes, into: &all, at: first)
+        return RequestParser.wholeRequest(bytes, countMax: ranges.count &- first) { ranges[first &+ $0] = $1 }
     }
 
     /// Puts a request's ranges behind those in use.
