@@ -6,6 +6,7 @@ extension CommandID {
     /// the data. A later server may know more.
     /// - Parameter request: has a number of arguments that the command accepts.
     public func knowsOptions(of request: borrowing Arguments) -> Bool {
+        if self == .set, request.count == 3 { return true }
         let call = Call(
             self, copy request, hash: .none, database: DatabaseIndex(rawValue: 0),
             now: UnixMillis(rawValue: 0),

@@ -149,6 +149,10 @@ extension ReplicationState {
         if command == .publish || command == .spublish { return arguments.count == 3 ? .message : .serial }
         let profile = CommandTable.profile(of: command)
         if case .everyShard = profile.route { return .serial }
+        if case .firstKey = profile.route, profile.keys.first == 1, arguments.count > 1 {
+            owners.append(owner(of: arguments[1]))
+            return .keys
+        }
         switch Division(command, arguments, profile, coreCount: coreCount, stripeWidth: stripeWidth) {
         case .whole(let core): owners.append(core)
         case .byKey: for key in command.keyIndices(in: arguments) { owners.append(owner(of: arguments[key])) }

@@ -97,7 +97,9 @@ extension CoreState {
                 let arguments = Arguments(
                     bytes: bytes.span.raw.extracting(record.bytes),
                     ranges: ranges.span.extracting(record.arguments))
-                let progress = execute(request, arguments)
+                let isPlain = base.conditions.isSubset(of: .readOnlyReplica) && !cluster.isOn && isUnhindered
+                let done = isPlain ? executePlain(request, arguments, isFromPrimary: true) : nil
+                let progress = done ?? execute(request, arguments)
                 if progress != .stopBefore { records.removeFirst() }
                 guard progress == .goOn, clients.connections[index].flags.isDisjoint(with: .waiting) else {
                     return false

@@ -45,8 +45,12 @@ extension CoreState {
     /// Whether nothing on this core refuses, delays, limits or watches requests. It is derived, so that no feature has to keep it
     /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
     @inline(__always)
-    var isPlain: Bool {
-        base.conditions.isEmpty && !base.tuning.hasStrictOrder && !pause.isActive && !snapshots.isWalking
+    var isPlain: Bool { base.conditions.isEmpty && isUnhindered }
+
+    /// All of `isPlain` but the conditions.
+    @inline(__always)
+    var isUnhindered: Bool {
+        !base.tuning.hasStrictOrder && !pause.isActive && !snapshots.isWalking
             && monitors.isEmpty && !pause.isForTransaction && !base.tuning.limitsClients
     }
 
@@ -56,10 +60,15 @@ extension CoreState {
     #else
         @inline(__always)
     #endif
-    private mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments) -> Progress? {
+    mutating func executePlain(_ request: PendingRequest, _ arguments: Arguments, isFromPrimary: Bool = false)
+        -> Progress?
+    {
         let index = request.connection
         let flags = clients.connections[index].flags.intersection(.diverting)
-        guard flags.subtracting(.restricted) == .authenticated, let command = request.command,
+        guard
+            flags.subtracting(.restricted)
+                == (isFromPrimary ? [.authenticated, .primaryLink] : .authenticated),
+            let command = request.command,
             case let profile = base.commands.profile(of: command), case .firstKey = profile.route,
             profile.accepts(argumentCount: arguments.count), command != .leaseGet, command != .restore,
             !caching.stampedePrefixes.isOn || !caching.protects(command, arguments),
@@ -78,7 +87,8 @@ extension CoreState {
             command, arguments, hash: request.hash, database: clients.connections[index].database,
             now: base.now,
             lateMillis: base.clock.time.lateMillis,
-            flags: base.tuning.callFlags, stringLengthMax: base.tuning.parserLimits.maxBulkLength,
+            flags: isFromPrimary ? base.tuning.callFlags.union(.replays) : base.tuning.callFlags,
+            stringLengthMax: base.tuning.parserLimits.maxBulkLength,
             databaseCount: base.tuning.databases, random: base.statistics.chance,
             maxMemory: base.tuning.maxMemory)
         return routeByKey(index, call, profile, knownOwner: servingCore)
