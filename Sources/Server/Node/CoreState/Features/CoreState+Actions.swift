@@ -16,6 +16,9 @@ extension CoreState {
     /// Carries out a feature's action, or returns the request that only the feature's adapter understands.
     /// It is specialised here for the features of NodeControl, which cannot do that itself.
     /// - Parameter deliver: hands a message to the feature on the core where it has arrived.
+    @_specialize(where Message == AOFState.Message, Request == AOFState.Request)
+    @_specialize(where Message == ClusterMessage, Request == ClusterRequest)
+    @_specialize(where Message == RegionMessage, Request == RegionRequest)
     @_specialize(where Message == MigrationMessage, Request == MigrationRequest)
     package mutating func perform<Message, Request>(
         _ action: Action<Message, Request>, deliver: @escaping @Sendable (inout CoreState, Message) -> Void
