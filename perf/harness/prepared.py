@@ -12,10 +12,13 @@ import resource
 import select
 import socket
 import time
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .scenario import Load
-from .servers import Contender
+from .servers import Connection, Contender
+
+Address = tuple[str, int]
 
 # `{k}` is a random string key, drawn anew each time. `{n}`, `{s}` and `{h}` are a request's counter, set and hash.
 REQUESTS = {
@@ -55,14 +58,23 @@ def _encoded(commands: str) -> bytes:
     return "".join(f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words) for words in lines).encode()
 
 
+def string_keys(load: Load) -> list[str]:
+    return [f"k{number}" for number in range(load.keys)]
+
+
 @functools.lru_cache(maxsize=1)
 def pipelines(load: Load) -> list[bytes]:
     """Every server gets the same requests."""
+    return pipelines_for(string_keys(load), load)
+
+
+def pipelines_for(keys: Sequence[str], load: Load) -> list[bytes]:
+    """Pipelines whose string keys are drawn from `keys`."""
     dice, mix, value = random.Random(1), weights(load.mix), "v" * int(load.value_size)
 
     def request(kind: str) -> bytes:
         first, *rest = REQUESTS[kind].split("{k}")
-        text = first + "".join(f"k{dice.randrange(load.keys)}{part}" for part in rest)
+        text = first + "".join(dice.choice(keys) + part for part in rest)
         return _encoded(text.format(value=value, **{name: f"{name}{dice.randrange(load.keys)}" for name in "nsh"}))
 
     count = max(1, REQUESTS_PREPARED // load.pipeline)
@@ -71,38 +83,50 @@ def pipelines(load: Load) -> list[bytes]:
 
 def populate(server: Contender, load: Load) -> None:
     """Stores every string key. An earlier load may have removed some."""
-    with server.connect() as connection:
-        for first in range(0, load.keys, 1000):
-            stores = [("SET", f"k{number}", "v" * int(load.value_size)) for number in range(first, min(first + 1000, load.keys))]
+    store(server.name, server.address, string_keys(load), load)
+
+
+def store(name: str, address: Address, keys: Sequence[str], load: Load) -> None:
+    """`name` is the server's, for errors."""
+    with Connection(address) as connection:
+        for first in range(0, len(keys), 1000):
+            stores = [("SET", key, "v" * int(load.value_size)) for key in keys[first : first + 1000]]
             if (replies := set(connection.pipeline(stores))) != {b"+OK\r\n"}:
-                raise RuntimeError(f"{server.name} answered SET with {replies}")
+                raise RuntimeError(f"{name} answered SET with {replies}")
 
 
 def run(server: Contender, load: Load, seconds: float) -> dict[str, Any]:
-    """Each connection sends its next pipeline once the last is answered. The report has the fields that `tools.run` gives."""
-    waiting, answered = itertools.cycle(pipelines(load)), 0
+    """The report has the fields that `tools.run` gives."""
+    return send(server.name, {server.address: pipelines(load)}, load, seconds)
+
+
+def send(name: str, by_address: Mapping[Address, Sequence[bytes]], load: Load, seconds: float) -> dict[str, Any]:
+    """Divides the connections among the addresses. Each sends the next of its address's pipelines once the last is answered."""
+    cycles, answered = {address: itertools.cycle(own) for address, own in by_address.items()}, 0
+    addresses = list(itertools.islice(itertools.cycle(by_address), load.connections))
     with contextlib.ExitStack() as stack, select.epoll() as poll:
-        connections = (stack.enter_context(server.connect()) for _ in range(load.connections))
+        connections = (stack.enter_context(Connection(address)) for address in addresses)
         sockets: dict[int, socket.socket] = {each.socket.fileno(): each.socket for each in connections}
+        waiting = {descriptor: cycles[address] for descriptor, address in zip(sockets, addresses, strict=True)}
         # The last bytes that each busy connection has received.
         tails = dict.fromkeys(sockets, END_REPLY[-1:])
         before, began = resource.getrusage(resource.RUSAGE_SELF), time.monotonic()
-        for each in sockets.values():
+        for descriptor, each in sockets.items():
             # With a time-out, Python polls before each call.
             each.settimeout(None)
             poll.register(each, select.EPOLLIN)
-            each.sendall(next(waiting))
+            each.sendall(next(waiting[descriptor]))
         while tails:
             if not (events := poll.poll(SILENCE_SECONDS_MAX)):
-                raise RuntimeError(f"{server.name} did not answer in {SILENCE_SECONDS_MAX} s")
+                raise RuntimeError(f"{name} did not answer in {SILENCE_SECONDS_MAX} s")
             for descriptor, _ in events:
                 received = sockets[descriptor].recv(1 << 16)
-                _check(server, tails[descriptor], received)
+                _check(name, tails[descriptor], received)
                 tails[descriptor] = (tails[descriptor] + received[-len(END_REPLY) :])[-len(END_REPLY) :]
                 if tails[descriptor] == END_REPLY:
                     answered += 1
                     if time.monotonic() - began < seconds:
-                        sockets[descriptor].sendall(next(waiting))
+                        sockets[descriptor].sendall(next(waiting[descriptor]))
                     else:
                         poll.unregister(descriptor)
                         del tails[descriptor]
@@ -111,9 +135,9 @@ def run(server: Contender, load: Load, seconds: float) -> dict[str, Any]:
     return {"operations": answered * load.pipeline, "elapsedSeconds": elapsed, "cpuSeconds": used}
 
 
-def _check(server: Contender, tail: bytes, received: bytes) -> None:
+def _check(name: str, tail: bytes, received: bytes) -> None:
     """Refuses an error reply. No value holds a `-`, so each one begins an error or belongs to a miss; searching for one byte is cheap."""
     if not received:
-        raise RuntimeError(f"{server.name} closed a connection")
+        raise RuntimeError(f"{name} closed a connection")
     if b"-" in received and (at := (both := tail[-1:] + received).find(b"\n-")) >= 0:
-        raise RuntimeError(f"{server.name} answered {both[at + 1 :].splitlines()[0][:200]!r}")
+        raise RuntimeError(f"{name} answered {both[at + 1 :].splitlines()[0][:200]!r}")

@@ -46,6 +46,8 @@ COLUMNS = {
     "resident": [("maxmemory", "limitBytes", "bytes"), ("written/s", "writtenBytesPerSecond", "bytes"), ("refused", "refusedWrites", "count"),
                  ("max used / maxmemory", "usedShareMax", "exact"), ("max resident / maxmemory", "residentShareMax", "exact"),
                  ("evicted", "evictedKeys", "count")],
+    "scaling": [("op/s", "operationsPerSecond", "count"), ("µs/op", "cpuMicrosPerOperation", "short"),
+                ("generator's CPU µs/op", "generatorMicrosPerOperation", "short"), ("hops/op", "hopsPerOperation", "short")],
     "waste": [("used", "usedBytes", "bytes"), ("resident", "residentBytes", "bytes"), ("resident / used", "residentPerUsed", "exact")],
 }
 COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation", "short"), ("evicted", "evictedKeys", "count"),
@@ -53,7 +55,8 @@ COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation"
 COLUMNS["loaded"] = [column for column in COLUMNS["latency"] if column[0] not in ("p90 µs", "p99.9 µs", "max µs")] + [
     ("op/s under the bound", "underBoundPerSecond", "count"), ("the same outside pauses", "underBoundOutsidePerSecond", "count")]
 # Kind -> (heading, metric): what a cell with `against` is compared in.
-COMPARED = {"generator": [("CPU", "generatorMicrosPerOperation"), ("offered", "operationsPerSecond")], "steady": [("p99", "latencyMicrosP99")]}
+COMPARED = {"generator": [("CPU", "generatorMicrosPerOperation"), ("offered", "operationsPerSecond")], "steady": [("p99", "latencyMicrosP99")],
+            "scaling": [("rate", "operationsPerSecond"), ("CPU", "cpuMicrosPerOperation")]}
 
 
 def whole(result: Result, has_targets: bool = True) -> str:
