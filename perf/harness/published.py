@@ -19,6 +19,14 @@ PIPELINES = {1: "no pipelining", 16: "pipeline of 16"}
 SIZES = {64: "64 B", 1024: "1 KiB"}
 LOADS = {(size, pipeline): f"{SIZES[size]}, {PIPELINES[pipeline]}" for size in SIZES for pipeline in PIPELINES}
 LOADED, SECURED, SECOND_CORE = "headline-latency", "headline-production", "headline-second-core"
+SCALING = "headline-scaling"
+# The cells of SCALING, and what readers call them.
+ARRANGEMENTS = {
+    "one core": "One core",
+    "main port": "Two cores, main port",
+    "core ports": "Two cores, cluster client on core ports",
+    "two nodes": "Two separate one-core nodes",
+}
 GOAL_RATE, BOUND_MICROS = 200_000, 1000
 # The pipeline depth of the curve of p99 against the rate.
 CURVE_PIPELINE = 16
@@ -50,19 +58,24 @@ def _key_overhead(result: Result, size: int, server: str = "coronet") -> float:
     return _median(result, ("headline-memory", f"{size} B with a TTL", server), "residentBytesPerKey")
 
 
+def _title(result: Result, server: str = "coronet") -> str:
+    """The server's name, and the version that the measured program reported."""
+    return f"{server.capitalize()} {result.programs[server]['version']}"
+
+
 def _titles(result: Result, has_floor: bool = False) -> dict[str, str]:
     """What readers call each server that was measured."""
-    peers = {name: f"{name.capitalize()} {result.programs[name]['version']}" for name in ("redis", "valkey")}
-    return {"coronet": "Coronet"} | peers | ({"floor": "Floor"} if has_floor and "floor" in result.programs else {})
+    titles = {server: _title(result, server) for server in ("coronet", "redis", "valkey")}
+    return titles | ({"floor": "Floor"} if has_floor and "floor" in result.programs else {})
 
 
 def _samples(result: Result, place: Place) -> list[dict[str, float]]:
     return [each.metrics for each in result.measurements if (each.scenario, each.cell, each.server) == place]
 
 
-def _ratio(result: Result, own: Place, other: Place) -> str:
-    """Of CPU time, as in the tables of results.md: the median of the ratios within each repetition."""
-    ratios = stats.paired_ratios(result.values(*own, targets.CPU), result.values(*other, targets.CPU))
+def _ratio(result: Result, own: Place, other: Place, metric: str = targets.CPU) -> str:
+    """As in the tables of results.md: the median of the ratios within each repetition."""
+    ratios = stats.paired_ratios(result.values(*own, metric), result.values(*other, metric))
     return f"{stats.median(ratios):.2f}" if ratios else "-"
 
 
@@ -126,9 +139,9 @@ def _goal_latencies(result: Result) -> dict[int, float]:
 
 
 def _verdict(result: Result) -> str:
-    goal = f"Coronet's goal is that each core serves {GOAL_RATE:,} requests/s with a p99 under 1 ms."
+    subject = "In this run, with everything on, Coronet"
     if crossing(_curve(result, "coronet")) <= GOAL_RATE:
-        return f"{goal} With everything on, it misses that goal on this machine, even with pipelines of {CURVE_PIPELINE}."
+        return f"{subject} misses the goal, even with pipelines of {CURVE_PIPELINE}."
     latencies = _goal_latencies(result)
     *_, depth = itertools.takewhile(lambda each: latencies[each] < BOUND_MICROS, latencies)
     missed = max((each for each in latencies if each < depth), default=0)
@@ -140,7 +153,7 @@ def _verdict(result: Result) -> str:
         rest = f"but with pipelines of {missed} the p99 is {latencies[missed] / 1000:.1f} ms"
     is_short = _median(result, _one_core(1024, 1), "operationsPerSecond") < GOAL_RATE
     unpipelined = " Without pipelining, one core does not reach that rate." * is_short
-    return f"{goal} With everything on, it meets that goal from a pipeline depth of {depth}, {rest}.{unpipelined}"
+    return f"{subject} meets the goal from a pipeline depth of {depth}, {rest}.{unpipelined}"
 
 
 def _rate(result: Result, place: Place) -> str:
@@ -154,10 +167,12 @@ def _table(head: list[str], rows: list[list[str]]) -> str:
     return "\n".join(f"| {' | '.join(row)} |" for row in [head, ["---", *["--:"] * (len(head) - 1)], *rows])
 
 
-def _machine(result: Result) -> str:
+def _origin(result: Result) -> str:
+    """The version and the machine that were measured."""
     host = result.environment
     virtual = "" if host["hypervisor"] == "none seen" else " virtual"
-    return f"{host['cores']}{virtual} CPUs ({host['cpu']}), Linux {host['kernel'].partition('-')[0]}, over loopback"
+    processor = host["cpu"].replace("(R)", "").replace("(TM)", "")
+    return f"{_title(result)} on {host['cores']}{virtual} CPUs ({processor}), Linux {host['kernel'].partition('-')[0]}, over loopback"
 
 
 def _by_server(rows: Rows, titles: dict[str, str]) -> str:
@@ -181,9 +196,28 @@ def _second_core_note(result: Result) -> str:
     if not (peer := targets.best_peer(result, SECOND_CORE, "two cores")):
         return ""
     cost = _ratio(result, (SECOND_CORE, "two cores", "coronet"), (SECOND_CORE, "two cores", peer))
+    crossing_cost = _ratio(result, (SECOND_CORE, "two cores", "coronet"), (SECOND_CORE, "one core", "coronet"))
     return (
-        "\nThe mixed pipelines hold 400 requests with values of 64 B, among them multi-key commands, transactions and scripts. "
-        f"Redis and Valkey run them on one thread; Coronet's two cores need {cost} times {peer.capitalize()}'s CPU time per request."
+        "The mixed pipelines hold 400 requests with values of 64 B, among them multi-key commands, transactions and scripts. "
+        "Redis and Valkey run them on one thread. Coronet's two cores forward requests and coordinate those with keys on both, "
+        f"so they need {crossing_cost} times one core's CPU time per request, and {cost} times {peer.capitalize()}'s."
+    )
+
+
+def _scaling(result: Result) -> str:
+    """Two cores beside two separate nodes. Empty if the result has no such samples."""
+    if SCALING not in result.measured_scenarios():
+        return ""
+    places, rate = {cell: (SCALING, cell, "coronet") for cell in ARRANGEMENTS}, "operationsPerSecond"
+    rows = [
+        [ARRANGEMENTS[cell], f"{round(_median(result, place, rate), -3):,.0f}", _ratio(result, place, places["two nodes"], rate)]
+        for cell, place in places.items()
+    ]
+    figures = _table(["75 % `GET` and 25 % `SET` of 64 B, pipelines of 400", "Peak requests/s", "Relative to two nodes"], rows)
+    cost = _ratio(result, places["main port"], places["core ports"])
+    return (
+        f"{figures}\n\nThrough the main port, which forwards, these requests need {cost} times as much CPU time as through core ports. "
+        "The load generator runs on the same machine, so the separate nodes show what a second CPU can add there."
     )
 
 
@@ -193,16 +227,19 @@ def headline(result: Result) -> str:
         "No pipelining: peak requests/s": lambda server: _rate(result, _one_core(1024, 1, server)),
         "TLS, no pipelining: µs of CPU per request at the peak": lambda server: _cpu(result, (SECURED, "pipeline 1", server)),
         "TLS, no pipelining: µs of CPU per request at 30,000 requests/s": lambda server: _cpu(result, (SECURED, PARTIAL, server)),
-        "Two cores, mixed pipelines: peak requests/s": lambda server: _second_core(result, server),
+        "Two cores, main port, mixed pipelines: peak requests/s": lambda server: _second_core(result, server),
         "Resident bytes per key with 1 KiB and a TTL": lambda server: (
             f"{capacity.KEY_BYTES + 1024 + _key_overhead(result, 1024, server):,.0f}"
         ),
     }
     figures = _by_server(rows, _titles(result))
-    method = f"These are medians of one run of `perf/headline` on {_machine(result)}. Rates vary by about a fifth between repetitions."
+    method = (
+        f"The figures below are those of {_origin(result)}. "
+        "They are medians of one run of `perf/headline`; rates vary by about a fifth between repetitions."
+    )
     method += " ≥ marks a rate that the load generator limited." * ("≥" in figures)
     picture = f"![p99 against the rate, with everything on]({CHART})"
-    return "\n\n".join([_verdict(result), picture, figures, method + _second_core_note(result)])
+    return "\n\n".join(filter(None, [method, _verdict(result), picture, figures, _second_core_note(result), _scaling(result)]))
 
 
 def peaks(result: Result) -> str:
@@ -256,7 +293,7 @@ def ratios(result: Result) -> str:
             ratio = _ratio(result, (SECURED, name, "coronet"), (SECURED, name, peer))
             rows.append([f"1 KiB, {title}, with TLS, a user and cluster mode", ratio, "", "", ""])
     head = ["CPU time per request", "One core / best peer", "One core / floor", "Two cores / one, main port", "Two cores / one, core ports"]
-    return f"{_table(head, rows)}\n\nFrom [perf/docs/results.md](../perf/docs/results.md), measured on {_machine(result)}."
+    return f"{_table(head, rows)}\n\nFrom [perf/docs/results.md](../perf/docs/results.md), measured with {_origin(result)}."
 
 
 def _inputs(result: Result) -> list[capacity.Inputs]:
@@ -276,7 +313,7 @@ def inputs(result: Result) -> str:
         ["`s`: CPU per `SET` of 64 B with a replica, µs", *(f"{load.replicated_set_micros:.2f}" for load in loads)],
         ["`m`: resident bytes per key beyond key and value, with a TTL", *(f"{load.key_overhead_bytes:.0f}" for load in loads)],
     ]
-    source = f"From [perf/docs/results.md](results.md), measured on {_machine(result)}."
+    source = f"From [perf/docs/results.md](results.md), measured with {_origin(result)}."
     return f"{_table(['Input', *LOADS.values()], rows)}\n\n{source}"
 
 
@@ -313,7 +350,7 @@ PAGES = {
     "README.md": {"headline": headline},
     "docs/performance.md": {"peaks": peaks, "ratios": ratios, "latency": latency, "mixed": mixed},
     "perf/docs/capacity.md": {"inputs": inputs, "bound": bound, "example": example},
-    "perf/docs/results.md": {"figures": lambda result: table.whole(result, has_targets=False)},
+    "perf/docs/results.md": {"figures": lambda result: f"Measured: {_title(result)}.\n\n{table.whole(result, has_targets=False)}"},
 }
 
 

@@ -24,7 +24,8 @@ def test_every_page_has_its_marks():
 
 
 def rows(part):
-    return [line for line in part.splitlines() if line.startswith("|")][2:]
+    """The rows of the first table."""
+    return next(block for block in part.split("\n\n") if block.startswith("|")).splitlines()[2:]
 
 
 @pytest.fixture
@@ -39,10 +40,32 @@ def test_the_readme_shows_the_stored_samples(stored):
 
 
 def test_a_row_without_samples_is_left_out(stored):
-    others = (each for each in stored.measurements if each.scenario != published.SECOND_CORE)
+    others = (each for each in stored.measurements if each.scenario not in (published.SECOND_CORE, published.SCALING))
     stored.measurements = [each for each in others if each.cell != published.PARTIAL]
     part = published.headline(stored)
-    assert len(rows(part)) == 4 and "mixed" not in part
+    assert len(rows(part)) == 4 and "mixed" not in part and "core ports" not in part
+
+
+def test_the_readme_says_that_a_xeon_misses_the_goal_only_while_the_samples_agree(stored):
+    if all(word in stored.environment["cpu"] for word in ("Xeon", "2.00GHz")) and "meets the goal" in published.headline(stored):
+        assert "Xeon misses it" not in (servers.ROOT / "README.md").read_text()
+
+
+@pytest.mark.parametrize("page", published.PAGES)
+def test_every_page_names_the_measured_version(stored, page):
+    stored.programs["coronet"]["version"] = "9.8.7"
+    assert any("Coronet 9.8.7" in make(stored) for make in published.PAGES[page].values())
+
+
+def test_core_ports_stand_beside_the_main_port_and_separate_nodes(stored):
+    stored.scenarios[published.SCALING] = {}
+    stored.measurements = [each for each in stored.measurements if each.scenario != published.SCALING]
+    for cell, rate, micros in [("one core", 11e5, 0.9), ("main port", 14e5, 1.5), ("core ports", 19e5, 1.2), ("two nodes", 20e5, 1)]:
+        metrics = {"operationsPerSecond": rate, "cpuMicrosPerOperation": micros}
+        stored.measurements.append(results.Measurement(published.SCALING, cell, "coronet", 0, metrics))
+    part = published.headline(stored)
+    assert "main port | 1,400,000 | 0.70 |" in part and "core ports | 1,900,000 | 0.95 |" in part
+    assert "1.25 times as much CPU time" in part
 
 
 @pytest.mark.parametrize(("micros", "rate"), [((100, 500, 2000), 250), ((500, 2000, 500), 150), ((1000, 1, 1), 0), ((1, 2, 3), math.inf)])
@@ -55,7 +78,7 @@ def test_the_rate_under_the_bound_is_where_the_curve_first_crosses_it(micros, ra
     ({16: 300, 8: 500, 4: 900}, "depth of 4, the smallest depth measured"),
     ({16: 300, 8: 500, 4: 1400}, "depth of 8, but with pipelines of 4 the p99 is 1.4 ms"),
     ({16: 300, 8: 50_000, 4: 900}, "depth of 16, but falls behind with pipelines of 8"),
-    ({16: 1100, 8: 500}, "misses that goal"),
+    ({16: 1100, 8: 500}, "misses the goal"),
 ])  # fmt: skip
 def test_the_goal_names_the_depth_from_which_it_holds(stored, micros, words):
     scenario = stored.scenarios[published.LOADED]
@@ -93,6 +116,7 @@ def test_the_pages_and_the_chart_show_the_samples(tmp_path):
         [micros] = result.values(published.SECURED, published.PARTIAL, server, "cpuMicrosPerOperation").values()
         assert f" {micros:.1f} |" in readme
     assert len(rows(published.headline(result))) == 6 and "× one core" in readme
+    assert all(f"| {title} |" in readme for title in published.ARRANGEMENTS.values())
     assert "with pipelines of 4, µs" in pages
     assert "1 ms" in (tmp_path / published.CHART).read_text()
     # A figure has one method.
