@@ -2,7 +2,7 @@
 // core and its mail. Everything here lives on exactly one core, except the few types whose first sentence says that they are shared.
 //
 //   Loop/         `Core`, with the ring: one turn is wait, receive, execute, mail, background, flush
-//   CoreState/    the coordinator, which has the next three as fields
+//   CoreState/    the coordinator, which has a `ShardOwner`, `Clients` and a `CoreBase` as fields
 //     Connections/  opening, blocking, answering and closing a connection
 //     Limits/       output limits and `maxmemory-clients`
 //     Dispatch/     from a parsed request to the code that answers it: admission, permissions, routing
@@ -13,7 +13,7 @@
 //     Transactions/ MULTI, EXEC and WATCH
 //     Blocking/     clients that wait for keys
 //     Scripting/    the script runner
-//     Journaling/   from a core's writes to the journal, and replies that wait for the AOF
+//     Journaling/   a step's block in the journal, replaying, and replies that wait for the AOF
 //     Memcached/    Memcached sessions
 //     Statistics/   counting commands and errors
 //     Features/     what requests and the loop ask of each module of Sources/Features

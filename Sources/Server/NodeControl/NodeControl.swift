@@ -2,7 +2,7 @@
 // what Node marks `package`. Node reaches it only through `ControlPlane`.
 //
 //   Commands/  INFO, CONFIG, CLIENT, ACL and the like
-//   Features/  the commands, background work and actions of the AOF, snapshots, replication, the cluster, migration and regions
+//   Features/  the commands and actions of the AOF, snapshots, replication, the cluster, migration and regions
 
 import Admin
 import Commands

@@ -25,7 +25,7 @@ extension CoreBase {
         latency.note(event, millis: Int64(Cycles.micros(cycles) / 1000), at: now)
     }
 
-    /// The same for a request of another core: its client is known there, and so its entry belongs there. A call that goes from shard
+    /// Notes a slow request of another core: its client is known there, and so its entry belongs there. A call that goes from shard
     /// to shard enters the slow log once, with the time of the first that was slow.
     @inline(never)
     mutating func noteSlow(

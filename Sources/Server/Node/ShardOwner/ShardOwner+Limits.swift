@@ -37,7 +37,7 @@ extension ShardOwner {
         return memory.groups.soleGroup(of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
     }
 
-    /// Such a value would keep all later writes out, or cost every other key and then go itself.
+    /// Whether a value can never fit. It would keep all later writes out, or cost every other key and then go itself.
     @inline(never)
     func isTooLarge(_ command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase) -> Bool {
         guard base.tuning.maxMemory > 0 else { return false }

@@ -3,7 +3,7 @@ import Hooks
 import Wire
 
 extension CoreState {
-    /// The same, and asks on for as long as `next` makes another question of the answers so far.
+    /// Asks all cores, and asks on for as long as `next` makes another question of the answers so far.
     mutating func askAllCores<Answer: Sendable>(
         for index: ConnectionIndex, _ body: @escaping CoreTask<Answer>,
         then next: @escaping @Sendable ([[Answer]]) -> CoreTask<Answer>?,

@@ -5,7 +5,7 @@ import Commands
 import Hooks
 import Keyspace
 
-// Who the client is, and which dialect it wants. On the connection's core.
+// AUTH, HELLO, RESET, QUIT and MONITOR, on the connection's core.
 extension CoreState {
     /// AUTH [username] password
     mutating func auth(_ index: ConnectionIndex, _ call: borrowing Call) {

@@ -12,7 +12,7 @@ struct ExpiryPin: ~Copyable {
 struct ExpiryPins {
     /// Oldest first.
     private var pins: [(number: UInt64, time: UnixMillis, isFenced: Bool)] = []
-    /// Holds that begin from now on have this number or a higher one.
+    /// Pins that begin from now on have this number or a higher one.
     private(set) var mark: UInt64 = 0
     private let inbox: Inbox
 
@@ -28,12 +28,12 @@ struct ExpiryPins {
         return ExpiryPin(number: mark - 1)
     }
 
-    mutating func end(_ hold: consuming ExpiryPin?) {
-        guard let hold = consume hold else { return }
-        let index = firstIndex(from: hold.number)
+    mutating func end(_ pin: consuming ExpiryPin?) {
+        guard let pin = consume pin else { return }
+        let index = firstIndex(from: pin.number)
         precondition(
-            index < pins.count && pins[index].number == hold.number,
-            "a hold ends on the core where it began")
+            index < pins.count && pins[index].number == pin.number,
+            "a pin ends on the core where it began")
         if pins.remove(at: index).isFenced { inbox.countFenced(-1) }
     }
 

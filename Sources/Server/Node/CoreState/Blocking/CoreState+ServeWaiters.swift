@@ -5,10 +5,8 @@ import Links
 import Reactor
 import Wire
 
-// Blocking commands on the core of their keys: who waits for which key, and serving them after a write.
+// Serves blocked clients after a write, on the core of their keys.
 extension CoreState {
-    // MARK: Serving
-
     /// Serves the waiters for the keys that have been written, unless a transaction is in the middle of its commands.
     /// - Parameter holder: a step that is done and about to release its keys.
     @inline(never)

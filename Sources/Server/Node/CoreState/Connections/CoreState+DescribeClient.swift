@@ -1,10 +1,8 @@
 import Admin
 import Hooks
 
-// Connections as other clients see them: CLIENT INFO, LIST and KILL.
+// A connection as CLIENT LIST and the logs show it.
 extension CoreState {
-
-    // MARK: Describing
 
     /// The connection's line of CLIENT LIST, without its line feed.
     package func clientDescription(_ index: ConnectionIndex) -> String { info(of: index).description }

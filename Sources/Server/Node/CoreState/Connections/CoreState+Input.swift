@@ -2,7 +2,7 @@ import Buffers
 import Hooks
 import Reactor
 
-// A connection's query buffer: filling it, its limits, and where its memory comes from.
+// Noting received bytes, and the limits of a connection's query buffer.
 extension CoreState {
     /// Notes that bytes came. Returns false if they are for nobody: the connection is being closed.
     @inline(__always)

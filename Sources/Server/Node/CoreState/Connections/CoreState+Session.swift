@@ -2,7 +2,7 @@ import Admin
 import Commands
 import Hooks
 
-// A connection's small talk: PING, ECHO, SELECT, RESET, QUIT. On the connection's core.
+// PING and SELECT, on the connection's core.
 extension CoreState {
     /// PING [message]
     mutating func ping(_ index: ConnectionIndex, _ call: borrowing Call) {

@@ -27,7 +27,7 @@ extension CoreState {
         isChangingNode(index) ? base.tuning.access.users : entryRules.users
     }
 
-    // MARK: Logging in
+    // MARK: Logging out
 
     /// For a new or reset connection: the default user, logged in if that needs no password.
     package mutating func logOut(_ index: ConnectionIndex) {

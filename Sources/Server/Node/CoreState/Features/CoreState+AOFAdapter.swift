@@ -41,7 +41,7 @@ extension CoreState {
         aof.closeCursor()
     }
 
-    // MARK: Switching and rewriting
+    // MARK: Settings
 
     mutating func applyAOFSettings() {
         aof.apply(base.tuning.log, latencyCyclesMin: base.tuning.latencyCycles)

@@ -69,7 +69,7 @@ extension CoreState {
             version: clients.connections[index].reply.version)
     }
 
-    // MARK: Actions
+    // MARK: Inputs
 
     package var clusterInputs: ClusterInputs {
         var inputs = ClusterInputs(at: base.moment)

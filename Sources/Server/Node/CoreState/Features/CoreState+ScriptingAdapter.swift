@@ -1,7 +1,7 @@
 import Scripting
 import Wire
 
-// SCRIPT and FUNCTION, and libraries in snapshots and the AOF.
+// Function libraries in snapshots and the AOF.
 extension CoreState {
     package var functionLoader: FunctionLoader {
         FunctionLoader(memoryLimit: base.tuning.scripts.memoryLimit, logger: base.logger)
