@@ -224,3 +224,22 @@ def test_a_read_that_follows_a_write_across_cores_is_counted(start, read):
     with node.connect() as client:
         client.pipeline([("MSET", *(word for key in KEYS for word in (key, 1))), (read, *KEYS)] * 20)
     assert node.info("commandstats")[f"cmdstat_{read.lower()}"].startswith("calls=20,")
+
+
+@pytest.mark.parametrize("setup", ["plain", "aof", "events", "evicting"])
+def test_long_transactions_across_cores_do_the_same_as_in_redis(start, redis, setup):
+    node = node_with(start, **SETUPS[setup])
+    replica, draw = follow(start(), node), random.Random(setup)
+    forms = ["COPY k k", "COPY k k REPLACE", "RENAME k k", "RENAMENX k k", "LMOVE k k LEFT RIGHT", "BLMOVE k k LEFT LEFT 0",
+             "BITOP XOR k k k", "MSETNX k n k n", "MSET k n k n", "UNLINK k k", "MGET k k", "RPUSH k n", "INCR k", "PUBLISH news n"]
+
+    def command():
+        return [{"k": draw.choice(KEYS), "n": draw.randrange(9)}.get(word, word) for word in draw.choice(forms).split()]
+
+    with node.connect() as client, redis.connect() as expected:
+        for number in range(ROUNDS):
+            watch = [("WATCH", draw.choice(KEYS)), ("SET", draw.choice(KEYS), number)] * (number % 2)
+            batch = [*watch, ("MULTI",), *(command() for _ in range(80)), ("EXEC",)]
+            assert client.pipeline(batch) == expected.pipeline(batch), batch
+    assert int(node.info("coronet")["hand_overs"]) > 0
+    assert_copies(node, replica)

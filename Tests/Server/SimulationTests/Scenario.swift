@@ -18,6 +18,8 @@ enum Switch: String, CaseIterable, Sendable {
     case loweredLimits, storedResults, earlyWatches, silentRequests, tokens
     /// Nothing but the node delays a request, so the judge can demand prompt replies.
     case calm
+    /// Some transactions move so much data between cores that they borrow the shards.
+    case longTransactions
 
     static let drawnLast = allCases.drop { $0 != .loweredLimits }
     fileprivate static let delays: Set<Switch> = [
@@ -74,7 +76,7 @@ struct Scenario: Sendable, CustomStringConvertible {
         case .syncReplicas, .cutLinks: return self[.replica]
         case .aofStarts: return !self[.aof]
         case .rewrites, .fsyncAlways, .backgroundWrites: return self[.aof] || self[.aofStarts]
-        case .watches: return self[.transactions]
+        case .watches, .longTransactions: return self[.transactions]
         case .computedKeys, .slowScripts: return self[.scripts]
         case .busyReplies: return self[.slowScripts]
         // A script copies what it reads, and copies count toward `maxmemory`.
