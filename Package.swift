@@ -106,7 +106,8 @@ func tests(_ folder: String, also: [Target.Dependency] = ["TestSupport"]) -> Tar
 let simulation: Target =
     Context.environment["CORONET_SIMULATOR"] == nil
     ? .testTarget(
-        name: "SimulationTests", dependencies: ["NodeControl"], path: "Tests/Server/SimulationTests",
+        name: "SimulationTests", dependencies: ["NodeControl", "TestSupport"],
+        path: "Tests/Server/SimulationTests",
         exclude: ["Simulate.swift"],
         swiftSettings: house)
     : .executableTarget(

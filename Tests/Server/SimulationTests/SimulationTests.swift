@@ -1,4 +1,5 @@
 import Commands
+import TestSupport
 import Testing
 
 @testable import Node
@@ -6,41 +7,46 @@ import Testing
 /// The simulation on fixed seeds. `Tests/simulate` runs new ones.
 @Suite struct SimulationTests {
     @Test(arguments: 0..<8) func theJudgeFindsNothing(part: UInt64) {
-        for seed in 1 + 20 * part...20 * (part + 1) {
+        for seed in (1 + 20 * part...20 * (part + 1)).prefix(isTour ? 1 : 20) {
             let scenario = Scenario(seed: seed)
             for finding in Simulation.run(scenario) { Issue.record("\(scenario)\n\(finding)") }
         }
     }
 
     /// Rare situations, which few seeds reach.
-    @Test(arguments: [
-        (62_001_190, "a step catches up during a wave from before the clock was set back"),
-        (210_004_293, "the clock is set back during CLIENT PAUSE"),
-        (200_000_036, "a step has locked all keys that could be evicted for its result"),
-        (101_000_369, "the same in a key group"),
-        (250_006_988, "a script that computes its keys writes to a full key group"),
-        (260_001_616, "one wave appends to many compressed values on a full node"),
-        (260_009_569, "a wave with an earlier time waits behind a SORT with a pattern"),
-        (280_002_179, "a script reaches its core before the news that the cluster is up"),
-        (280_004_127, "a time slice ends with a wave's last message, and mail comes during the next turn"),
-        (290_013_587, "a key group becomes full between MULTI and EXEC"),
-        (310_006_137, "a write passes the limit of a key group just after a RESTORE"),
-        (340_009_924, "the last requests behind a step for the whole shard run in a turn without mail"),
-        (370_006_479, "RANDOMKEY finds a key expired at a time from before the clock was set back"),
-        (380_015_330, "a write to a key with read copies waits behind TAG.INVALIDATE on its own core"),
-        (420_002_452, "a queue of steps locks all keys that could be evicted"),
-        (420_007_863, "the source of a BITOP expires before the result is in the AOF"),
-        (
-            430_029_694,
-            "a request is received behind a large one in the middle of a turn, after more mail has come"
-        ),
-        (450_000_819, "a DEL finds a key expired that was so when it was watched"),
-        (
-            470_002_168,
-            "writes wait behind a relay for less than a millisecond, on a core with nothing to evict"
-        ),
-        (480_026_667, "a key is to be evicted when only the later of a relay's two readers has run"),
-    ])
+    @Test(
+        .disabled(if: isTour, "a slow test, which Tests/run quick has"),
+        arguments: [
+            (62_001_190, "a step catches up during a wave from before the clock was set back"),
+            (210_004_293, "the clock is set back during CLIENT PAUSE"),
+            (200_000_036, "a step has locked all keys that could be evicted for its result"),
+            (101_000_369, "the same in a key group"),
+            (250_006_988, "a script that computes its keys writes to a full key group"),
+            (260_001_616, "one wave appends to many compressed values on a full node"),
+            (260_009_569, "a wave with an earlier time waits behind a SORT with a pattern"),
+            (280_002_179, "a script reaches its core before the news that the cluster is up"),
+            (
+                280_004_127,
+                "a time slice ends with a wave's last message, and mail comes during the next turn"
+            ),
+            (290_013_587, "a key group becomes full between MULTI and EXEC"),
+            (310_006_137, "a write passes the limit of a key group just after a RESTORE"),
+            (340_009_924, "the last requests behind a step for the whole shard run in a turn without mail"),
+            (370_006_479, "RANDOMKEY finds a key expired at a time from before the clock was set back"),
+            (380_015_330, "a write to a key with read copies waits behind TAG.INVALIDATE on its own core"),
+            (420_002_452, "a queue of steps locks all keys that could be evicted"),
+            (420_007_863, "the source of a BITOP expires before the result is in the AOF"),
+            (
+                430_029_694,
+                "a request is received behind a large one in the middle of a turn, after more mail has come"
+            ),
+            (450_000_819, "a DEL finds a key expired that was so when it was watched"),
+            (
+                470_002_168,
+                "writes wait behind a relay for less than a millisecond, on a core with nothing to evict"
+            ),
+            (480_026_667, "a key is to be evicted when only the later of a relay's two readers has run"),
+        ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         var scenario = Scenario(seed: seed)
         scenario.switches.subtract(Switch.drawnLast)
