@@ -16,6 +16,20 @@ package struct CorePlacement {
         var isDrawn: Bool { writes == streakMin && lead == streakMin }
         /// Set for a guest.
         var home: CoreID?
+
+        @inline(__always)
+        mutating func noteRequest(to core: CoreID, isWrite: Bool, isElsewhere: Bool) -> (
+            hasStreak: Bool, isDrawn: Bool
+        ) {
+            if target != core { lead -= min(lead, othersWeight) }
+            if lead == 0, isWrite, isElsewhere {
+                (target, writes, lead) = (core, 0, 1)
+            } else if lead > 0, target == core {
+                lead = min(streakMin, lead + 1)
+            }
+            if isWrite, target == core { writes = min(streakMin, writes + 1) }
+            return (lead > 0, isDrawn)
+        }
     }
 
     static let streakMin: UInt8 = 32
@@ -53,17 +67,13 @@ package struct CorePlacement {
     package mutating func noteRequest(of index: Int, to core: CoreID, isWrite: Bool) -> (
         hasStreak: Bool, isDrawn: Bool
     ) {
+        if clients.count <= index { makePlace(index) }
+        return clients[index].noteRequest(to: core, isWrite: isWrite, isElsewhere: core != id)
+    }
+
+    @inline(never)
+    private mutating func makePlace(_ index: Int) {
         while clients.count <= index { clients.append(Client()) }
-        var client = clients[index]
-        if client.target != core { client.lead -= min(client.lead, Self.othersWeight) }
-        if client.lead == 0, isWrite, core != id {
-            (client.target, client.writes, client.lead) = (core, 0, 1)
-        } else if client.lead > 0, client.target == core {
-            client.lead = min(Self.streakMin, client.lead + 1)
-        }
-        if isWrite, client.target == core { client.writes = min(Self.streakMin, client.writes + 1) }
-        clients[index] = client
-        return (client.lead > 0, client.isDrawn)
     }
 
     /// Where a connection should go now, if anywhere. After a refusal it needs a new streak.

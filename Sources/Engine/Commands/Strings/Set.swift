@@ -7,8 +7,15 @@ extension Strings {
         throws(CommandError)
     {
         let value = call.arguments[2]
-        if call.arguments.count > 3 { return try setWithOptions(call, on: &shard, reply: &reply) }
-        try shard.store(value, .natural(for: value), .clear, for: call)
+        var change = ExpiryChange.clear
+        if call.arguments.count > 3 {
+            // Most have a TTL and no other option.
+            guard call.arguments.count == 5,
+                let expiry = SetOptions(expiry: .none).timed(by: call.arguments[3], at: 4)
+            else { return try setWithOptions(call, on: &shard, reply: &reply) }
+            change = try SetOptions(expiry: expiry).expiryChange(call)
+        }
+        try shard.store(value, .natural(for: value), change, for: call)
         reply.ok()
     }
 

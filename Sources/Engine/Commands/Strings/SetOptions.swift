@@ -70,7 +70,7 @@ struct SetOptions: BitwiseCopyable {
     }
 
     /// The expiry that a word announces, unless another kind has been given.
-    func timed(by word: RawSpan, at index: Int) -> Expiry? {
+    @inline(__always) func timed(by word: RawSpan, at index: Int) -> Expiry? {
         let new: Expiry
         if word.spells("ex") {
             new = .after(.seconds, at: index)

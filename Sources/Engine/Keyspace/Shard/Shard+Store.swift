@@ -120,7 +120,11 @@ extension Shard {
     }
 
     /// What `overwrite` does if only the value and the deadline change, the block fits, and nothing else follows the write. False otherwise.
-    @inline(__always)
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
     private mutating func overwriteInPlace(
         _ id: EntryID, _ database: Int, _ value: RawSpan, _ encoding: Encoding, _ expiry: UnixMillis?,
         at now: UnixMillis, touching: Bool

@@ -128,14 +128,12 @@ final class RequestBytes {
         let (kept, all) = (1 &+ keys.count * step, arguments.ranges)
         // One copy of the whole request is faster than many of a quarter or more of it.
         if request.isOutside || 4 &* kept > all.count &+ 3 && arguments.bytes.byteCount <= 4096 {
-            let (first, bytes) = unsafe add(request, argumentCount: kept, length: arguments.bytes.byteCount)
-            var range = unsafe first
+            let (ranges, bytes) = unsafe add(request, argumentCount: kept, length: arguments.bytes.byteCount)
             if !request.isOutside { unsafe Self.copy(arguments.bytes, to: bytes) }
-            unsafe range.pointee = all[0]
-            for key in keys.indices {
-                for offset in 0..<step {
-                    unsafe range += 1
-                    unsafe range.pointee = all[keys[key] &+ offset]
+            unsafe ranges[0] = all[0]
+            for offset in 0..<step {
+                for key in keys.indices {
+                    unsafe ranges[1 &+ key &* step &+ offset] = all[keys[key] &+ offset]
                 }
             }
         } else if kept == 2 {

@@ -98,8 +98,8 @@ struct Wave: ~Copyable {
     ) {
         let start = pieces.count
         if merge == .gather {
-            for key in 0..<split.keyCount {
-                pieces.append(UInt16(truncatingIfNeeded: split.part(ofKey: key)))
+            pieces.append(split.keyCount, like: 0) { added in
+                for key in added.indices { added[key] = UInt16(truncatingIfNeeded: split.part(ofKey: key)) }
             }
         } else {
             for part in split.cores.indices { pieces.append(UInt16(part)) }
@@ -216,8 +216,9 @@ struct Wave: ~Copyable {
                 (length, piece) = (length &+ 8, piece &+ 1)
             } while piece < range.upperBound && pieces[piece] == number && !hasPins
             (shares[share].start, shares[share].length) = (end, length)
-            if start < end, bytes.bytes.byte(at: start) == UInt8(ascii: "-") { failure = start..<end }
-            reply.buffer.append(bytes.bytes.extracting(start..<end))
+            let answers = bytes.bytes.extracting(start..<end)
+            if !answers.isEmpty, answers.byte(at: 0) == UInt8(ascii: "-") { failure = start..<end }
+            reply.buffer.append(answers)
             guard hasPins, var value = pins.removeValue(forKey: end - 2) else { continue }
             value.offset = reply.buffer.count - 2
             pinned.append(value)
