@@ -134,7 +134,7 @@ extension Shard {
         let words = EntryHeader.expiring | EntryHeader.versioned | EntryHeader.long | EntryHeader.tagged
         guard old.flags & words == flags, !old.mayHoldReferences,
             snapshot.number | observation.copied.count == 0,
-            tagging.newListBytes == 0, !ledger.isOn
+            newFlags & ~EntryHeader.own == 0, tagging.newListBytes == 0, !ledger.isOn
         else { return false }
         let offset = EntryHeader.keyOffset(flags: flags) &+ old.shortKeyLength
         guard

@@ -44,13 +44,16 @@ import Testing
             let value = [UInt8](
                 repeating: UInt8(step % 256), count: [0, 1010, 65_525][step / 200] + dice.below(20))
             let expiry: ExpiryChange = step / 10 % 2 == 0 ? .clear : .at(start + Int64(1 + dice.below(99)))
+            let tag = ItemTag(rawValue: dice.below(4) == 0 ? 7 : 0)
             if let old = renewed.locate(key.raw, hash, in: db0) { renewed.remove(old, in: db0) }
             let id = try present(
                 kept.store(
-                    key.raw, hash, in: db0, value: value.raw, encoding: .raw, expiry: expiry, at: start))
+                    key.raw, hash, in: db0, value: value.raw, tag: tag, encoding: .raw, expiry: expiry,
+                    at: start))
             let new = try present(
                 renewed.store(
-                    key.raw, hash, in: db0, value: value.raw, encoding: .raw, expiry: expiry, at: start))
+                    key.raw, hash, in: db0, value: value.raw, tag: tag, encoding: .raw, expiry: expiry,
+                    at: start))
             let isAlike =
                 kept.entry(id).header.word == renewed.entry(new).header.word
                 && kept.expiry(of: id) == renewed.expiry(of: new)
