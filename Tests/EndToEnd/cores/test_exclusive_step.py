@@ -230,8 +230,8 @@ def test_a_read_that_follows_a_write_across_cores_is_counted(start, read):
 def test_long_transactions_across_cores_do_the_same_as_in_redis(start, redis, setup):
     node = node_with(start, **SETUPS[setup])
     replica, draw = follow(start(), node), random.Random(setup)
-    forms = ["COPY k k", "COPY k k REPLACE", "RENAME k k", "RENAMENX k k", "LMOVE k k LEFT RIGHT", "BLMOVE k k LEFT LEFT 0",
-             "BITOP XOR k k k", "MSETNX k n k n", "MSET k n k n", "UNLINK k k", "MGET k k", "RPUSH k n", "INCR k", "PUBLISH news n"]
+    forms = ["COPY k k", "COPY k k REPLACE", "RENAME k k", "RENAMENX k k", "LMOVE k k LEFT RIGHT", "RPOPLPUSH k k",
+             "SMOVE k k n", "SADD k n", "MSETNX k n k n", "MSET k n k n", "UNLINK k k", "EXISTS k k", "RPUSH k n", "INCR k", "PUBLISH news n"]
 
     def command():
         return [{"k": draw.choice(KEYS), "n": draw.randrange(9)}.get(word, word) for word in draw.choice(forms).split()]
@@ -239,7 +239,16 @@ def test_long_transactions_across_cores_do_the_same_as_in_redis(start, redis, se
     with node.connect() as client, redis.connect() as expected:
         for number in range(ROUNDS):
             watch = [("WATCH", draw.choice(KEYS)), ("SET", draw.choice(KEYS), number)] * (number % 2)
-            batch = [*watch, ("MULTI",), *(command() for _ in range(80)), ("EXEC",)]
+            batch = [*watch, ("MULTI",), *(command() for _ in range(80)), ("EXEC",), ("MGET", *KEYS)]
             assert client.pipeline(batch) == expected.pipeline(batch), batch
     assert int(node.info("coronet")["hand_overs"]) > 0
     assert_copies(node, replica)
+
+
+@pytest.mark.parametrize("other", [("ZUNIONSTORE", KEYS[2], 1, KEYS[3]), ("GET", KEYS[2])])
+def test_a_transaction_that_may_take_long_or_read_much_borrows_no_shard(start, other):
+    node = node_with(start)
+    with node.connect() as client:
+        replies = client.pipeline([("MULTI",), *[("COPY", KEYS[0], KEYS[1])] * 40, other, ("EXEC",)])
+    assert len(parse(replies[-1])) == 41
+    assert int(node.info("coronet")["hand_overs"]) == 0

@@ -56,11 +56,15 @@ extension CoreBase {
     }
 
     /// The shards of a transaction that would spend most of its time on round trips between them, as for COPY; nil for any other.
+    /// Also nil during a long script, for which it would wait with all other clients of those shards behind it.
     func shardsWorthBorrowing(for queued: borrowing HopBatch.Body) -> ShardSet? {
-        guard coreCount > 1, Self.borrowingCounts.contains(queued.requests.count) else { return nil }
+        guard coreCount > 1, Self.borrowingCounts.contains(queued.requests.count),
+            node.scripting.running.isEmpty
+        else { return nil }
         var (shards, roundTrips) = (ShardSet(id), 0)
         for place in queued.requests.indices {
             let request = queued.requests[place]
+            guard request.command.isBrief else { return nil }
             let call = queued.call(of: request, at: now, tuning)
             let profile = commands.profile(of: request.command)
             if profile.route == .multiKey, division(of: call, profile) == .indivisible {
@@ -79,4 +83,15 @@ extension CoreBase {
     /// Borrowed shards serve nobody else, so a longer transaction locks only its keys.
     private static var borrowingCounts: ClosedRange<Int> { 16...16_384 }
 
+}
+
+extension CommandID {
+    /// It computes little, so that many can run while other clients wait. GET and MGET do not count, since a borrowed shard pins no value.
+    var isBrief: Bool {
+        switch self {
+        case .copy, .rename, .lmove, .rpoplpush, .set, .mset, .msetnx, .del: true
+        case .get, .mget: false
+        default: CommandTable.profile(of: self).flags.contains(.fast)
+        }
+    }
 }

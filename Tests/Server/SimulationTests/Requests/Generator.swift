@@ -2,6 +2,8 @@ import Commands
 import Reactor
 import Wire
 
+@testable import Node
+
 /// The keys of a run. Few, so that requests meet.
 struct KeySpace {
     struct Key {
@@ -120,11 +122,12 @@ struct Generator {
         let isScript = !isTransaction && scenario[.scripts] && client.version == .v2 && random.once(in: 4)
         var operations: [Operation] = []
         let isLong = isTransaction && scenario[.longTransactions] && random.once(in: 12)
-        let moves = isLong ? templates.filter { CommandTable.profile(of: $0.command).route == .multiKey } : []
+        let brief = isLong ? templates.filter(\.command.isBrief) : []
+        let moves = brief.filter { CommandTable.profile(of: $0.command).route == .multiKey }
         for _ in 0..<(isLong ? 60 : isTransaction || isScript ? 1 + random.below(4) : 1) {
-            let isHot = scenario[.readCopies] && random.once(in: 4)
+            let isHot = !isLong && scenario[.readCopies] && random.once(in: 4)
             let template =
-                isHot ? Self.get : random.pick(moves.isEmpty || random.once(in: 4) ? templates : moves)
+                isHot ? Self.get : random.pick(moves.isEmpty ? templates : random.once(in: 4) ? brief : moves)
             let hotKey = latestKey.flatMap { hotKeys.contains($0) ? $0 : nil } ?? random.pick(hotKeys)
             // Such a command is refused there, or asks one shard after the other.
             if template.isForWholeShards, isScript || isTransaction && !template.isChecked { continue }
