@@ -82,4 +82,9 @@ extension Clients {
         guard let socket, isCurrent(socket) else { return ("", []) }
         return (peerAddress(socket.index), connections[socket.index].identity?.name ?? [])
     }
+
+    /// The connections that are in use and not closing.
+    package var shown: [ConnectionIndex] {
+        connections.indices.filter { connections[$0].flags.contains(.counted) }
+    }
 }

@@ -34,7 +34,7 @@ extension CoreState {
         guard base.node.placement.beginSearch() else { return clients.postpone(index) }
         let spared = selection.sparesAsker ? clients.connections[index].id : nil
         return askAllCores(for: index) { state -> Listing in
-            let chosen = state.shownClients.filter {
+            let chosen = state.clients.shown.filter {
                 state.passes($0, selection) && state.clients.connections[$0].id != spared
             }
             return Listing(
@@ -75,7 +75,7 @@ extension CoreState {
         // Inside EXEC the client holds keys, so waiting for all writes would deadlock.
         let isExecuting = clients.connections[index].flags.contains(.executing)
         return askAllCores(for: index, settlesWrites: !isExecuting) { state -> Int in
-            let matching = state.shownClients.filter { state.passes($0, filter) }
+            let matching = state.clients.shown.filter { state.passes($0, filter) }
             let killed = matching.map { state.clients.connections[$0].socket }.filter {
                 state.base.id != origin || $0 != asker
             }
@@ -89,10 +89,5 @@ extension CoreState {
             if dies { state.clients.closeAfterReply(index) }
             filter.write(killed: counts.reduce(dies ? 1 : 0, +), to: &reply)
         }
-    }
-
-    /// The connections that are in use and not closing.
-    private var shownClients: [ConnectionIndex] {
-        clients.connections.indices.filter { clients.connections[$0].flags.contains(.counted) }
     }
 }

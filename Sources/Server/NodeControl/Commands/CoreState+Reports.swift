@@ -239,27 +239,6 @@ extension CoreState {
         report.clientsBlocked += counts.paused
     }
 
-    /// Visits every connection.
-    private mutating func countClients() {
-        countClientBytes()
-        var counts = ReportState.ClientCounts()
-        for index in clients.connections.indices where clients.connections[index].flags.contains(.open) {
-            counts.inputBufferMax = max(counts.inputBufferMax, clients.connections[index].inputCapacity)
-            counts.outputBufferMax = max(counts.outputBufferMax, clients.connections[index].outputCapacity)
-            if clients.connections[index].flags.contains(.monitor) { counts.monitors += 1 }
-            if clients.connections[index].flags.isSuperset(of: [.replicaLink, .counted]) {
-                counts.replicas += 1
-            }
-            if clients.connections[index].flags.contains(.subscribed) { counts.subscribers += 1 }
-            counts.watching.clients += min(1, clients.watched(index).count)
-            counts.watching.keys += clients.watched(index).count
-            if clients.connections[index].isPaused { counts.paused += 1 }
-        }
-        control.reports.clients = counts
-        control.reports.nextClientCount = base.instant.advanced(
-            byNanoseconds: UInt64(clients.connectionCount) * ReportState.reuseNanosPerConnection)
-    }
-
     /// - Parameter cores: those that the sections need.
     private mutating func nodeReport(
         _ cores: [CoreAnswer], for sections: [InfoSection] = InfoSection.allCases

@@ -60,6 +60,27 @@ extension CoreState {
         info.totalBytes = clients.connections[index].bytes + stateBytes(of: index)
         return info
     }
+
+    /// Visits every connection.
+    package mutating func countClients() {
+        countClientBytes()
+        var counts = ReportState.ClientCounts()
+        for index in clients.connections.indices where clients.connections[index].flags.contains(.open) {
+            counts.inputBufferMax = max(counts.inputBufferMax, clients.connections[index].inputCapacity)
+            counts.outputBufferMax = max(counts.outputBufferMax, clients.connections[index].outputCapacity)
+            if clients.connections[index].flags.contains(.monitor) { counts.monitors += 1 }
+            if clients.connections[index].flags.isSuperset(of: [.replicaLink, .counted]) {
+                counts.replicas += 1
+            }
+            if clients.connections[index].flags.contains(.subscribed) { counts.subscribers += 1 }
+            counts.watching.clients += min(1, clients.watched(index).count)
+            counts.watching.keys += clients.watched(index).count
+            if clients.connections[index].isPaused { counts.paused += 1 }
+        }
+        control.reports.clients = counts
+        control.reports.nextClientCount = base.instant.advanced(
+            byNanoseconds: UInt64(clients.connectionCount) * ReportState.reuseNanosPerConnection)
+    }
 }
 
 extension Connection {

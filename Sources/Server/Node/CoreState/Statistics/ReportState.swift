@@ -47,8 +47,6 @@ package struct ReportState {
         package var (inputBufferMax, outputBufferMax) = (0, 0)
         package var (monitors, replicas, subscribers, paused) = (0, 0, 0, 0)
         package var watching = (clients: 0, keys: 0)
-
-        package init() {}
     }
 
     package typealias Reader = (inout CoreState, [CoreAnswer]) -> Void
