@@ -10,8 +10,6 @@ extension Connection.Flags {
 
 // A core of a region is in use from its start, so it never leaves `active`.
 extension CoreState {
-    var isRegionsInUse: Bool { regions.isInUse }
-
     mutating func prepareRegion(_ context: RegionContext) {
         base.conditions.insert(.region)
         own.setJournals(true, for: .regions, &base)

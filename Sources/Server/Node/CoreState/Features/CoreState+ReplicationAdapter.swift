@@ -7,8 +7,6 @@ import Replication
 import Wire
 
 extension CoreState {
-    var isReplicationInUse: Bool { replication.isInUse }
-
     @discardableResult @_specialize(where Result == Void)
     package mutating func withReplication<Result>(_ body: (inout ReplicationState, inout Links) -> Result)
         -> Result

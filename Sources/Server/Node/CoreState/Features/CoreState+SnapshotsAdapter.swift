@@ -4,8 +4,6 @@ import Reactor
 extension CoreState {
     // MARK: The loop
 
-    var isSnapshotsInUse: Bool { snapshots.isInUse }
-
     @inline(never)
     mutating func snapshotFileEvent(_ event: Event) {
         snapshots.handle(event, at: base.moment)

@@ -86,12 +86,12 @@ extension CoreState {
         case .aof: isAOFInUse
         case .diskWaits: !diskWaits.isEmpty
         case .cluster: isClusterInUse
-        case .regions: isRegionsInUse
+        case .regions: regions.isInUse
         case .migration: migration.isInUse
-        case .snapshots: isSnapshotsInUse
+        case .snapshots: snapshots.isInUse
         case .pause: pause.isActive || pause.isForTransaction
         case .blocking: !blocking.waiters.isEmpty || !own.waiterQueues.queued.isEmpty
-        case .replication: isReplicationInUse
+        case .replication: replication.isInUse
         case .caching: isCachingInUse
         }
     }
