@@ -216,9 +216,8 @@ struct Wave: ~Copyable {
                 (length, piece) = (length &+ 8, piece &+ 1)
             } while piece < range.upperBound && pieces[piece] == number && !hasPins
             (shares[share].start, shares[share].length) = (end, length)
-            let answers = bytes.bytes.extracting(start..<end)
-            if !answers.isEmpty, answers.byte(at: 0) == UInt8(ascii: "-") { failure = start..<end }
-            reply.buffer.append(answers)
+            if start < end, bytes.bytes.byte(at: start) == UInt8(ascii: "-") { failure = start..<end }
+            reply.buffer.append(bytes.bytes.extracting(start..<end))
             guard hasPins, var value = pins.removeValue(forKey: end - 2) else { continue }
             value.offset = reply.buffer.count - 2
             pinned.append(value)
