@@ -231,7 +231,8 @@ def test_long_transactions_across_cores_do_the_same_as_in_redis(start, redis, se
     node = node_with(start, **SETUPS[setup])
     replica, draw = follow(start(), node), random.Random(setup)
     forms = ["COPY k k", "COPY k k REPLACE", "RENAME k k", "RENAMENX k k", "LMOVE k k LEFT RIGHT", "RPOPLPUSH k k",
-             "SMOVE k k n", "SADD k n", "MSETNX k n k n", "MSET k n k n", "UNLINK k k", "EXISTS k k", "RPUSH k n", "INCR k", "PUBLISH news n"]
+             "SMOVE k k n", "SADD k n", "MSETNX k n k n", "MSET k n k n", "UNLINK k k", "EXISTS k k", "RPUSH k n",
+             "INCR k", "PUBLISH news n"]
 
     def command():
         return [{"k": draw.choice(KEYS), "n": draw.randrange(9)}.get(word, word) for word in draw.choice(forms).split()]
