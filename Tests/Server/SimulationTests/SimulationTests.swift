@@ -53,6 +53,19 @@ import Testing
         for finding in Simulation.run(scenario) { Issue.record("\(situation)\n\(finding)") }
     }
 
+    @Test(
+        .disabled(if: isTour, "a slow test, which Tests/run quick has"),
+        arguments: [
+            (610_001_124, "waiting writes and a debt search a key group for the same rare keys"),
+            (640_007_059, "a core stalls right after it has evicted the node's last key"),
+            (640_008_439, "a key group gets its only evictable key while it is below its limit"),
+        ])
+    func theJudgeFindsNothingAtALimit(seed: UInt64, situation: String) {
+        var scenario = Scenario(seed: seed)
+        if seed == 610_001_124 { scenario.switches.remove(.longTransactions) }
+        for finding in Simulation.run(scenario) { Issue.record("\(situation)\n\(finding)") }
+    }
+
     @Test func everyCommandIsSentOrExcused() {
         let sent = Set((Template.common + Template.rare).map(\.command) + Template.sentOtherwise)
         let excused = Set(Template.excused.flatMap(\.commands))

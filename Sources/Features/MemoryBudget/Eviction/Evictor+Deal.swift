@@ -19,8 +19,9 @@ extension Evictor {
         followHistory(on: &shard)
         let done: Void? = shared.survey.withLockIfAvailable { survey in
             survey.replace(core: id.index, keys: keys, sample: work.sample, at: moment.now)
-            guard isEvicting else { return }
-            if sharesHistory {
+            // A share that is too large is corrected by the core that cannot pay it. Without any share, nobody would be asked.
+            guard isEvicting || shared.drawCore(0) == nil else { return }
+            if isEvicting, sharesHistory {
                 let newcomers = survey.newcomers
                 shared.history.setNewcomers(newcomers.count, of: newcomers.all)
                 followHistory(on: &shard)

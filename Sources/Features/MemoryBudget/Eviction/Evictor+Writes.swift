@@ -65,9 +65,12 @@ extension Evictor {
                 // get the most writes.
                 choice = Choice(score: barScore(on: shard, at: moment.now), bytesMax: max(bytes, scale / 256))
             }
-            let wanted = min(pressure(of: shard).excess, (mark == nil ? bytes : 0) + unpaidBytes)
+            let (brought, unpaid) = (mark == nil ? bytes : 0, unpaidBytes)
+            let wanted = min(pressure(of: shard).excess, brought + unpaid)
+            // Work in proportion to the request needs no time limit, and the write is not stored on top of the excess.
+            let cycles = unpaid <= brought ? .max : slice
             let freed = evict(
-                atLeast: wanted, within: slice, choice, from: &shard, locks: locks, at: moment.now)
+                atLeast: wanted, within: cycles, choice, from: &shard, locks: locks, at: moment.now)
             if freed.isExhausted, !othersHaveKeys { return refuse(at: moment.instant) }
             if freed.bytes < wanted { dealExcess(of: shard, at: moment.instant) }
         }

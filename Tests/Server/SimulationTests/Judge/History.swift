@@ -177,6 +177,7 @@ final class History {
         waits.noteProgress(at: scheduler.monotonic)
         if deadline == nil {
             evictionCount += 1
+            memory.noteVictim(name, on: scheduler.running?.index ?? 0)
             check { try memory.judge(victim: name) }
             if waits.isOn, space.numbers[name] == nil {
                 waits.noteEvictedFiller(on: scheduler.running?.index ?? 0)

@@ -8,7 +8,8 @@ final class MemoryRecord {
     private struct Sample {
         var (bytes, groupBytes) = (0, 0)
         var request: Request?
-        /// Until when the shard had no key to evict, of all and in the group.
+        /// The keys that the shard can evict, of all and in the group, and until when it had none.
+        var evictable = [1, 1]
         var emptyUntil = [Instant.past, .past]
     }
 
@@ -44,7 +45,7 @@ final class MemoryRecord {
         ]
         let new = Sample(
             bytes: shard.usedBytes, groupBytes: groupLimit > 0 ? shard.footprint(ofGroup: 1).bytes : 0,
-            request: request ?? old.request,
+            request: request ?? old.request, evictable: evictable,
             emptyUntil: zip(evictable, old.emptyUntil).map { $0 == 0 ? Self.still : min($1, now) })
         if let last = old.request, new.bytes > old.bytes {
             last.growth += new.bytes - old.bytes
@@ -71,6 +72,15 @@ final class MemoryRecord {
             }
         farOverUntil = isFarOver ? Self.still : min(farOverUntil, now)
         return old.bytes == 0 ? 0 : new.bytes - old.bytes
+    }
+
+    /// Other cores learn within a turn that a core's last key has gone, and it may stall before its next sample.
+    func noteVictim(_ name: [UInt8], on core: Int) {
+        let counts = [limit > 0, groupLimit > 0 && name.starts(with: "s".utf8)]
+        for scope in counts.indices where counts[scope] {
+            samples[core]?.evictable[scope] -= 1
+            if samples[core]?.evictable[scope] == 0 { samples[core]?.emptyUntil[scope] = Self.still }
+        }
     }
 
     func judge(victim name: [UInt8]) throws(Finding) {
