@@ -11,7 +11,7 @@ import pytest
 from . import settings
 
 FIRST_WITH_CLUSTER = "58f2615"
-LATEST = "f9652c4"
+LATEST = "0ae258d"
 
 
 def program(commit: str = FIRST_WITH_CLUSTER) -> str:
