@@ -1,4 +1,5 @@
 import Keyspace
+import TestSupport
 import Testing
 
 /// A shard whose memory is used up answers OOM and changes nothing.
@@ -18,13 +19,15 @@ import Testing
         return shard
     }
 
-    @Test(arguments: [
-        "SET a BIG", "SET new BIG", "SETNX new BIG", "SETEX a 10 BIG", "GETSET a BIG", "APPEND a BIG",
-        "APPEND new BIG",
-        "SETRANGE a 100000 x", "SETRANGE new 100000 x", "SETBIT a 800000 1", "SETBIT new 800000 1",
-        "BITFIELD new SET u8 800000 1", "MSET a 1 b 2 new BIG", "MSET new 1 new2 BIG", "MSET a BIG b BIG",
-        "MSETNX x 1 y 2 z BIG", "SET a BIG GET",
-    ])
+    @Test(
+        .slow,
+        arguments: [
+            "SET a BIG", "SET new BIG", "SETNX new BIG", "SETEX a 10 BIG", "GETSET a BIG", "APPEND a BIG",
+            "APPEND new BIG",
+            "SETRANGE a 100000 x", "SETRANGE new 100000 x", "SETBIT a 800000 1", "SETBIT new 800000 1",
+            "BITFIELD new SET u8 800000 1", "MSET a 1 b 2 new BIG", "MSET new 1 new2 BIG", "MSET a BIG b BIG",
+            "MSETNX x 1 y 2 z BIG", "SET a BIG GET",
+        ])
     func nothingIsHalfDone(_ command: String) throws {
         var shard = try fullShard()
         let before = (shard.run("MGET a b n"), shard.run("DBSIZE"))

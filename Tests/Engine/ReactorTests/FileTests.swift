@@ -1,4 +1,5 @@
 import Glibc
+import TestSupport
 import Testing
 
 @testable import Reactor
@@ -196,7 +197,7 @@ import Testing
         }
     }
 
-    @Test func theSimulatedRingKeepsTheSameContract() throws {
+    @Test(.slow) func theSimulatedRingKeepsTheSameContract() throws {
         for seed in 1...20 as ClosedRange<UInt64> {
             let world = SimulatedWorld(seed: seed)
             let loop = FileLoop(SimulatedRing(world, core: 0))

@@ -46,6 +46,3 @@ public func makeShard(
 
 /// When such a shard begins.
 public let start = UnixMillis(rawValue: 1_700_000_000_000)
-
-/// `Tests/run` without arguments, for which a newcomer waits. It leaves the slowest tests and most seeds to the quick tier.
-public let isTour = unsafe getenv("CORONET_TOUR") != nil

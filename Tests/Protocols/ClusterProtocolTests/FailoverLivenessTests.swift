@@ -1,6 +1,7 @@
 import Glibc
 import Reactor
 import ReplicationProtocol
+import TestSupport
 import Testing
 
 @testable import ClusterProtocol
@@ -191,11 +192,12 @@ private final class Failures {
 }
 
 @Suite struct FailoverLivenessTests {
-    @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 400) as ClosedRange<UInt64>)
+    @Test(.slow, arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 400) as ClosedRange<UInt64>)
     func everyShardWithACopyServesAgain(seed: UInt64) throws { try Failures(seed: seed).run() }
 
     /// Seed 64 isolates a replica just after FAIL, and 89 leaves two replicas of which one is fuller.
     @Test(
+        .slow,
         arguments: unsafe getenv("CORONET_LONG") == nil ? Array<UInt64>(1...14) + [64, 89] : Array(1...1000))
     func aWorkingPrimaryKeepsItsWritesAndEveryOutageEnds(seed: UInt64) throws {
         try ShardUnderWrites(seed: seed).run()

@@ -15,7 +15,7 @@ import Testing
 
     /// Rare situations, which few seeds reach.
     @Test(
-        .disabled(if: isTour, "a slow test, which Tests/run quick has"),
+        .slow,
         arguments: [
             (62_001_190, "a step catches up during a wave from before the clock was set back"),
             (210_004_293, "the clock is set back during CLIENT PAUSE"),
@@ -54,7 +54,7 @@ import Testing
     }
 
     @Test(
-        .disabled(if: isTour, "a slow test, which Tests/run quick has"),
+        .slow,
         arguments: [
             (610_001_124, "waiting writes and a debt search a key group for the same rare keys"),
             (640_007_059, "a core stalls right after it has evicted the node's last key"),

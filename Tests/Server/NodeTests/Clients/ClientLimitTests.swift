@@ -1,6 +1,7 @@
 import Buffers
 import Reactor
 @testable import Configuration
+import TestSupport
 import Testing
 
 @testable import Node
@@ -31,7 +32,9 @@ import Testing
     }
 
     /// Nobody has set a limit: then the client's own requests wait until it reads, and none is lost.
-    @Test(arguments: [1, 2], TestTier.seeds(3)) func whoDoesNotReadIsMadeToWait(cores: Int, seed: UInt64)
+    @Test(.slow, arguments: [1, 2], TestTier.seeds(3)) func whoDoesNotReadIsMadeToWait(
+        cores: Int, seed: UInt64
+    )
         throws
     {
         let harness = try NodeHarness(seed: seed, cores: cores, bufferSize: 4096)

@@ -1,6 +1,7 @@
 import Durability
 @testable import Configuration
 import Reactor
+import TestSupport
 import Testing
 
 @testable import Node
@@ -54,7 +55,7 @@ import Testing
         return keys
     }
 
-    @Test func writesWaitWhenTheDiskDoesNotKeepUp() throws {
+    @Test(.slow) func writesWaitWhenTheDiskDoesNotKeepUp() throws {
         let disk = try disk()
         let (harness, peer) = try node(seed: 3, on: disk)
         disk.faults.writeMillis = 5_000
@@ -90,7 +91,7 @@ import Testing
         #expect(try keysInFile("dump.rdb", on: disk) == Self.keys)
     }
 
-    @Test func aPipelineOfWritesIsStoppedInItsMiddle() throws {
+    @Test(.slow) func aPipelineOfWritesIsStoppedInItsMiddle() throws {
         let disk = try disk()
         let (harness, peer) = try node(seed: 4, on: disk)
         disk.faults.writeMillis = 5_000
