@@ -160,6 +160,20 @@ def test_a_long_script_holds_only_its_declared_keys(start, owners, in_multi):
         assert b"killed" in [runner.read() for _ in range(3 if in_multi else 1)][-1]
 
 
+def test_a_transaction_of_copies_does_not_wait_for_a_long_script(start):
+    node = start(with_cores(2, **{"shard-reserve": "1gb", "busy-reply-threshold": 3_600_000}))
+    keys = keys_on_each_core(2, 1)
+    others = [b"{%s}other" % key for key in keys]
+    with node.connect(timeout=60) as runner, node.connect(timeout=60) as other:
+        runner.send(encode("EVAL", SPIN, 2, *keys))
+        wait_for(lambda: "cmdstat_get" in node.info("commandstats"))
+        assert [other.ask("INCR", key) for key in others] == [1, 1]
+        replies = other.pipeline([("MULTI",), *[("COPY", *others, "REPLACE")] * 40, ("EXEC",)])
+        assert list(parse(replies[-1])) == [1] * 40
+        wait_for(lambda: other.ask("SCRIPT", "KILL") == b"OK")
+        assert b"killed" in runner.read()
+
+
 @pytest.mark.parametrize("in_multi", [False, True])
 def test_a_long_script_is_atomic_beside_other_keys(start, folder, in_multi):
     # On a slow machine the script runs for so long that others would get BUSY.
