@@ -94,3 +94,31 @@ def test_it_goes_on_with_a_replica_that_was_promoted_before_the_primary_stopped(
         tool.wait_until(lambda: run(target, "GET late") == [b"2"])
         tool.finish()
     assert run(target, "MGET early late") == [(b"1", b"2")]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("has_seen_promotion", [False, True])
+def test_it_keeps_a_promoted_replica_while_sentinel_reconnects(start, has_seen_promotion):
+    """Sentinel closes its connections to both servers when it switches to the new primary."""
+    (primary, replica), target = with_replica(start, "redis7"), start()
+
+    def wait_for_a_whole_reading():
+        for _ in range(3):
+            run(primary, "CONFIG RESETSTAT")
+            tool.wait_until(lambda: b"info" in run(primary, "LATENCY HISTOGRAM info")[0])
+
+    with following(target, primary, "--timeout", 30) as tool, primary.connect() as sentinel, replica.connect() as reconnected:
+        sentinel.ask("SUBSCRIBE", "__sentinel__:hello")
+        tool.wait_until_caught_up()
+        wait_for_a_whole_reading()
+        if has_seen_promotion:
+            run(replica, "REPLICAOF NO ONE")
+            wait_for_a_whole_reading()
+        sentinel.ask("UNSUBSCRIBE")
+        run(replica, "REPLICAOF NO ONE")
+        wait_for_a_whole_reading()
+        reconnected.ask("SUBSCRIBE", "__sentinel__:hello")
+        primary.stop()
+        run(replica, "SET late 2")
+        tool.wait_until(lambda: run(target, "GET late") == [b"2"])
+        tool.finish()

@@ -17,6 +17,10 @@ final class LayoutReader {
     private var unlisted: [NodeAddress: Instant] = [:]
     /// Sentinel has promoted a replica, and clients may be writing there although the primary has not been told yet.
     private(set) var isInFailover = false
+    /// When Sentinel may last have been subscribed to the primary.
+    private var watchedAt = Instant.past
+    /// Sentinel has subscribed again by then, after a promotion or its own switch of primaries has closed its connections.
+    private static let reconnectMillis: UInt64 = 5000
     /// A primary that was replaced because it did not answer.
     private var replaced: (shard: Layout.Shard, nextLook: Instant)?
 
@@ -86,6 +90,12 @@ final class LayoutReader {
         }
         for replica in last?.replicas ?? [] { unlisted[replica] = SystemClock.monotonic }
         for server in shard.replicas + [shard.primary] { unlisted[server] = nil }
+        // The channel that has gone may have been Sentinel's.
+        if let last, last.runID == shard.runID,
+            shard.number("pubsub_channels") < last.number("pubsub_channels")
+        {
+            watchedAt = SystemClock.monotonic
+        }
         last = shard
         forgetDetachedReplicas(of: shard)
         try checkReplaced(by: shard)
@@ -101,9 +111,9 @@ final class LayoutReader {
             unlisted[server] = fields == nil ? nil : SystemClock.monotonic
             guard let fields, fields["role"] == "master" else { continue }
             if !isWatched(Layout.Shard(primary: server, slots: [], info: fields)) {
-                // Sentinel's own connection is closed in a promotion.
                 let mayBeWatched =
-                    SystemClock.monotonic < lastSeen.advanced(byMillis: 5000) && isWatched(shard)
+                    SystemClock.monotonic < lastSeen.advanced(byMillis: Self.reconnectMillis)
+                    && wasWatchedLately(shard)
                 unlisted[server] = mayBeWatched ? lastSeen : nil
             }
             if unlisted[server] == nil { known.removeAll { $0 == server } } else { isInFailover = true }
@@ -117,6 +127,11 @@ final class LayoutReader {
                 != false
     }
 
+    private func wasWatchedLately(_ shard: Layout.Shard) -> Bool {
+        if isWatched(shard) { watchedAt = SystemClock.monotonic }
+        return SystemClock.monotonic < watchedAt.advanced(byMillis: Self.reconnectMillis)
+    }
+
     /// Throws if the former primary was only out of reach, and goes on beside its successor.
     private func checkReplaced(by shard: Layout.Shard) throws {
         guard let (former, nextLook) = replaced, SystemClock.monotonic >= nextLook else { return }
@@ -128,7 +143,7 @@ final class LayoutReader {
             return replaced = nil
         }
         // Sentinel makes one of them a replica.
-        guard !isWatched(shard) else { return isInFailover = true }
+        guard !wasWatchedLately(shard) else { return isInFailover = true }
         throw ImportError(
             "\(former.primary) and \(shard.primary) are both primaries of one history, so it is unknown which one clients use"
         )
