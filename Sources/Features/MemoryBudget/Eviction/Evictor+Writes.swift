@@ -67,8 +67,8 @@ extension Evictor {
             }
             let (brought, unpaid) = (mark == nil ? bytes : 0, unpaidBytes)
             let wanted = min(pressure(of: shard).excess, brought + unpaid)
-            // Work in proportion to the request needs no time limit, and the write is not stored on top of the excess.
-            let cycles = unpaid <= brought ? .max : slice
+            // However slow the machine, a write makes its own room, unless that would stall the core.
+            let cycles = unpaid <= brought && wanted <= Self.untimedBytesMax ? .max : slice
             let freed = evict(
                 atLeast: wanted, within: cycles, choice, from: &shard, locks: locks, at: moment.now)
             if freed.isExhausted, !othersHaveKeys { return refuse(at: moment.instant) }
@@ -81,6 +81,9 @@ extension Evictor {
         return work.stalledMillis(paid: paid, at: moment.instant) > EvictionWork.waitMillisMax
             ? refuse(at: moment.instant) : .later
     }
+
+    /// Some milliseconds of evicting small keys.
+    private static var untimedBytesMax: Int { 1 << 20 }
 
     @discardableResult
     mutating func refuse(at instant: Instant) -> Room {
