@@ -48,8 +48,10 @@ def test_it_stays_with_the_target_when_a_replica_of_that_is_detached(start):
 def test_a_former_replica_is_no_successor_of_a_source_that_dies(start, stranger):
     (primary, replica), target = with_replica(start, "redis8"), start()
     run(primary, "SET early 1")
-    with following(target, primary, "--timeout", 3) as tool:
+    with following(target, primary, "--timeout", 3) as tool, primary.connect() as application:
+        application.ask("SUBSCRIBE", "news")
         tool.wait_until_caught_up()
+        application.ask("UNSUBSCRIBE")
         if stranger == "detached earlier":
             run(replica, "REPLICAOF NO ONE")
         else:

@@ -74,7 +74,7 @@ class Trial:
 
     def __init__(self, tool, source, target, losses):
         self.tool, self.source, self.target, self.losses = tool, source, target, losses
-        self.is_asked_to_end = False
+        self.is_asked_to_end = self.is_source_frozen = False
 
     def wait_until(self, condition):
         wait_for(lambda: condition() or self.tool.process.poll() is not None, "the import does not get there", seconds=120, every=0.002)
@@ -108,6 +108,7 @@ class Trial:
             for server in self.source.members:
                 server.kill()
         elif fault == "frozen source":
+            self.is_source_frozen = True
             for server in self.source.members:
                 self.losses.enter_context(frozen(server))
         else:
@@ -116,9 +117,17 @@ class Trial:
                 limit = int(server.info("memory")["used_memory"]) * 2 // 3
                 run(server, f"CONFIG SET maxmemory {limit} maxmemory-policy {policy}")
 
+    def has_ended_without_verifying(self):
+        """Once the import is done, its verification waits for `--timeout`, or for another Ctrl-C."""
+        if self.tool.events("done"):
+            self.strike("SIGINT")
+        return self.tool.process.poll() is not None
+
     def end_as_the_output_says(self):
         if not self.is_asked_to_end:
             self.strike("SIGINT")
+        if self.is_source_frozen:
+            wait_for(self.has_ended_without_verifying, "the import waits for its source", seconds=90)
         status = self.tool.process.wait(90)
         self.tool.reader.join()
         # The first notice is for an import that is killed. Any other must say it again.
@@ -166,6 +175,7 @@ def interrupt(kinds, phase, faults, chance, shapes=(Standalone,)):
 @pytest.mark.parametrize(("target", "phase", "faults"), [
     ("redis8", "restore", ["dead source", "SIGKILL"]),
     pytest.param("redis8", "finish", ["dead source"], marks=pytest.mark.long),
+    pytest.param("redis8", "verify", ["frozen source"], marks=pytest.mark.long),
     pytest.param("redis8", "follow", ["full target", "SIGHUP"], marks=pytest.mark.long),
     pytest.param("valkey", "copy", ["SIGKILL"], marks=pytest.mark.long)])
 def test_chosen_faults_leave_true_deadlines(target, phase, faults):

@@ -17,7 +17,7 @@ final class LayoutReader {
     private var unlisted: [NodeAddress: Instant] = [:]
     /// Sentinel has promoted a replica, and clients may be writing there although the primary has not been told yet.
     private(set) var isInFailover = false
-    /// When Sentinel may last have been subscribed to the primary.
+    /// When Sentinel was last seen subscribed to the primary.
     private var watchedAt = Instant.past
     /// Sentinel has subscribed again by then, after a promotion or its own switch of primaries has closed its connections.
     private static let reconnectMillis: UInt64 = 5000
@@ -90,9 +90,9 @@ final class LayoutReader {
         }
         for replica in last?.replicas ?? [] { unlisted[replica] = SystemClock.monotonic }
         for server in shard.replicas + [shard.primary] { unlisted[server] = nil }
-        // The channel that has gone may have been Sentinel's.
-        if let last, last.runID == shard.runID,
-            shard.number("pubsub_channels") < last.number("pubsub_channels")
+        // Sentinel may be away at the moment when a replica is found promoted.
+        if !shard.replicas.isEmpty, SystemClock.monotonic > watchedAt.advanced(byMillis: 1000),
+            isWatched(shard)
         {
             watchedAt = SystemClock.monotonic
         }
@@ -120,11 +120,13 @@ final class LayoutReader {
         }
     }
 
-    /// A server that does not answer now is asked again at the next reading.
+    /// A server that does not answer now is asked again at the next reading. A user who may not ask gets true if anybody subscribes.
     private func isWatched(_ shard: Layout.Shard) -> Bool {
-        shard.number("pubsub_channels") > 0
-            && (try? Pipe(to: shard.primary, of: side, timeoutSeconds: 5).isWatchedBySentinel(shard, {}))
-                != false
+        guard shard.info["cluster_enabled"] != "1", shard.number("pubsub_channels") > 0 else { return false }
+        guard case .array(let items) = try? client.request(Pipe.sentinelQuery, on: shard.primary) else {
+            return true
+        }
+        return items.last != .integer(0)
     }
 
     private func wasWatchedLately(_ shard: Layout.Shard) -> Bool {

@@ -189,11 +189,13 @@ final class Pipe {
         return (keys.compactMap(\.bytes), items[0].text == "0" ? nil : items[0].text)
     }
 
+    static let sentinelQuery = ["PUBSUB", "NUMSUB", "__sentinel__:hello"]
+
     /// Whether a Sentinel subscribes to this primary. A user who may not ask gets true if anybody subscribes.
     func isWatchedBySentinel(_ shard: Layout.Shard, _ idle: Idle) throws -> Bool {
         guard shard.info["cluster_enabled"] != "1", shard.number("pubsub_channels") > 0 else { return false }
         var isWatched = true
-        add(["PUBSUB", "NUMSUB", "__sentinel__:hello"])
+        add(Self.sentinelQuery)
         try exchange(1, idle) { if case .array(let items) = $0 { isWatched = items.last != .integer(0) } }
         return isWatched
     }
