@@ -7,9 +7,9 @@
 import Admin
 import Commands
 import Hooks
+import Node
 import Reactor
 import Replication
-import Node
 
 package enum StandardControlPlane: ControlPlane {
     package static func runCommand(

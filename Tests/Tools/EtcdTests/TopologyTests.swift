@@ -1,5 +1,5 @@
-import Testing
 import Etcd
+import Testing
 
 @Suite struct TopologyOrderTests {
     private func topology(_ epoch: UInt64, _ nodes: (String, UInt64, [ClosedRange<Int>])...)

@@ -1,9 +1,9 @@
+import Etcd
 import Logging
 import Reactor
 import Synchronization
 import TestSupport
 import Testing
-import Etcd
 import Wire
 
 @testable import Proxy

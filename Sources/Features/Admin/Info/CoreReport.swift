@@ -1,7 +1,7 @@
 import ClusterProtocol
-import Service
 import Keyspace
 import Reactor
+import Service
 
 /// What one core tells those who ask about the whole node (INFO, MEMORY STATS): a plain value, so that it can travel
 /// and be added up.

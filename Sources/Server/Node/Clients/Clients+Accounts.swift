@@ -1,5 +1,5 @@
-import Configuration
 import Buffers
+import Configuration
 import Hooks
 import Synchronization
 

@@ -82,7 +82,6 @@ extension CoreBase {
 
     /// Borrowed shards serve nobody else, so a longer transaction locks only its keys.
     private static var borrowingCounts: ClosedRange<Int> { 16...16_384 }
-
 }
 
 extension CommandID {

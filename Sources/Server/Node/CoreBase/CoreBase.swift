@@ -2,9 +2,9 @@ import Admin
 import Commands
 import Configuration
 import Hooks
+import Logging
 import Reactor
 import Service
-import Logging
 
 /// What all parts of a core need: its place in the node, its settings, time, mail and counters. It knows neither a connection nor the shard.
 /// Lives on one core.

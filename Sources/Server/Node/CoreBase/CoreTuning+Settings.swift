@@ -1,6 +1,6 @@
-import Hooks
 import Cluster
 import Configuration
+import Hooks
 import Keyspace
 import MemoryBudget
 import Persistence

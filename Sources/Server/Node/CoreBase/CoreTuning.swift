@@ -1,10 +1,10 @@
 import Buffers
 import Cluster
-import Persistence
 import Commands
 import Configuration
 import Keyspace
 import MemoryBudget
+import Persistence
 import Wire
 
 /// The settings that a core reads while it works: a copy of its own, replaced as a whole by CONFIG SET. Lives on

@@ -1,4 +1,3 @@
-import Node
 import Admin
 import CShims
 import Caching
@@ -7,6 +6,7 @@ import Glibc
 import Hooks
 import KeyGroups
 import Logging
+import Node
 import Reactor
 
 extension CoreState {

@@ -1,5 +1,5 @@
-import Node
 import Hooks
+import Node
 import Wire
 
 extension CoreState {

@@ -1,8 +1,8 @@
-import Node
 import Admin
 import CacheTables
 import Commands
 import Hooks
+import Node
 import Replication
 import Wire
 

@@ -1,7 +1,7 @@
-import Node
 import Admin
 import Commands
 import Hooks
+import Node
 import Reactor
 
 extension CoreState {

@@ -1,8 +1,8 @@
-import Node
 import Admin
 import Commands
 import Hooks
 import Logging
+import Node
 import Reactor
 import Service
 import Wire

@@ -1,8 +1,8 @@
-import Node
 import Commands
 import Hooks
 import Keyspace
 import Memcached
+import Node
 import Synchronization
 import Wire
 

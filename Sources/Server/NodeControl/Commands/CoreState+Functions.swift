@@ -1,9 +1,9 @@
-import Node
 import Commands
 import Durability
 import Hooks
 import Keyspace
 import MemoryBudget
+import Node
 import Scripting
 
 extension CoreState {

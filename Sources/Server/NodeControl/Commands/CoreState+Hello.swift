@@ -1,9 +1,9 @@
-import Node
 import Access
 import Admin
 import Commands
 import Hooks
 import Keyspace
+import Node
 
 // AUTH, HELLO, RESET, QUIT and MONITOR, on the connection's core.
 extension CoreState {

@@ -1,7 +1,7 @@
-import Node
 import Admin
 import Commands
 import Hooks
+import Node
 
 extension CoreState {
     private typealias Listing = ClientListing<WatchList.Key>

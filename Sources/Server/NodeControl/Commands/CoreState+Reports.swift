@@ -1,4 +1,3 @@
-import Node
 import Admin
 import Caching
 import Commands
@@ -7,6 +6,7 @@ import Hooks
 import KeyGroups
 import Keyspace
 import Memcached
+import Node
 import Persistence
 import PubSub
 import Reactor

@@ -1,6 +1,6 @@
-import Node
 import Commands
 import Hooks
+import Node
 import PubSub
 
 extension CoreState {

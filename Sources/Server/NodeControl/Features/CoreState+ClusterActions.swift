@@ -1,7 +1,7 @@
-import Node
 import Cluster
 import Commands
 import Hooks
+import Node
 import PubSub
 import Reactor
 import Wire

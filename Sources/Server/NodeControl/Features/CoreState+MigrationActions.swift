@@ -1,9 +1,9 @@
-import Node
 import ClusterProtocol
 import Commands
 import Hooks
 import Journal
 import Migration
+import Node
 import Reactor
 
 extension CoreState {

@@ -1,5 +1,5 @@
-import Node
 import Keyspace
+import Node
 import Reactor
 
 extension CoreState {

@@ -1,8 +1,8 @@
-import Node
 import Admin
 import Commands
 import Hooks
 import Links
+import Node
 import Reactor
 import Replication
 import ReplicationProtocol

@@ -1,6 +1,6 @@
-import Node
 import Commands
 import Hooks
+import Node
 import Persistence
 import Reactor
 import Service

@@ -1,6 +1,6 @@
 import Glibc
-import Keyspace
 import Journal
+import Keyspace
 import Reactor
 import TestSupport
 import Testing

@@ -1,6 +1,6 @@
-import NodeControl
 import BasicContainers
 import Cluster
+import NodeControl
 @testable import Hooks
 import Keyspace
 import Regions

@@ -1,6 +1,6 @@
-import NodeControl
 import Cluster
 import Keyspace
+import NodeControl
 import Service
 import Wire
 

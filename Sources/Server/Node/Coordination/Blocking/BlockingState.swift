@@ -21,7 +21,6 @@ package struct BlockingState {
     /// The role and the routes that the waiters were last checked against.
     var wasReplica = false
     package var routesVersion: UInt64 = 0
-
 }
 
 /// The clients of any core that are blocked on one shard's keys. Lives on that shard's core.

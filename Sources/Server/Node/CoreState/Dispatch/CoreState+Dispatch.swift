@@ -1,7 +1,7 @@
-import Reactor
 import Buffers
 import Commands
 import Hooks
+import Reactor
 import Service
 import Wire
 

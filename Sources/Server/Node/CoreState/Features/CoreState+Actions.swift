@@ -1,8 +1,8 @@
 import Cluster
+import Hooks
 import Migration
 import Persistence
 import Regions
-import Hooks
 
 extension CoreState {
     /// Takes the place of a reply that a feature writes later, and blocks the client until then. The command returns `.stopAfter`.

@@ -1,7 +1,7 @@
-import Migration
 import Buffers
 import Commands
 import Hooks
+import Migration
 
 /// Something done to shards at one point of the order of all writes.
 package final class StepTask: Sendable {

@@ -2,9 +2,9 @@ import Buffers
 import Commands
 import Hooks
 import Keyspace
+import Reactor
 import Service
 import Synchronization
-import Reactor
 import Wire
 
 // The step of a `LockingWave`: on its origin, and on the cores that own its keys.
