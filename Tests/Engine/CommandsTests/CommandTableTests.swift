@@ -72,6 +72,15 @@ import Wire
         }
     }
 
+    /// Otherwise its owner would evict nothing for it, and a pipeline could take many times a memory limit.
+    @Test func aWriteThatCopiesFromAnotherKeyMayOutgrowItsRequest() {
+        let copying = CommandTable.specs.filter { spec in
+            spec.flags.contains(.denyOOM) && spec.keySpecs.contains { $0.flags.contains(.readOnly) }
+        }
+        #expect(copying.contains { $0.id == .copy })
+        #expect(copying.filter { !$0.id.mayOutgrowRequest }.map(\.name) == [])
+    }
+
     @Test func keySpecsAgreeWithArityAndRoute() {
         // Shard channels and CLUSTERSCAN's cursor are routed like keys, but are none.
         for spec in CommandTable.specs + CommandTable.subcommandSpecs

@@ -89,9 +89,9 @@ extension CommandID {
     /// Whether a small request can store a large value: it names an offset, or copies from other keys.
     package var mayOutgrowRequest: Bool {
         switch self {
-        case .setbit, .setrange, .bitfield, .bitop, .copy, .sort, .sunionstore, .sinterstore, .sdiffstore,
-            .zunionstore,
-            .zinterstore, .zdiffstore, .zrangestore, .geosearchstore, .georadius, .georadiusbymember:
+        case .setbit, .setrange, .bitfield, .bitop, .copy, .sort, .pfmerge, .sunionstore, .sinterstore,
+            .sdiffstore, .zunionstore, .zinterstore, .zdiffstore, .zrangestore, .geosearchstore, .georadius,
+            .georadiusbymember:
             true
         default: false
         }
