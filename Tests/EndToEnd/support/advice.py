@@ -38,6 +38,8 @@ def follow_advice(asked, targets, cause="", options=(), password=None):
     addresses = [re.fullmatch(r"redis-cli .*?-h (\S+) -p (\d+) .*CLUSTER .*", command).expand(r"\1:\2") for command in commands]
     assert sorted(addresses) == sorted(target.endpoint for target in targets), "the advice names the wrong node"
     assert not password or password not in reports[-1]
-    for command in commands:
+    for number, command in enumerate(commands):
         result = subprocess.run(command, shell=True, capture_output=True, text=True, timeout=60, env=os.environ | environment)
-        assert result.stdout.strip() == "OK", result
+        # An earlier command can restore the majority, which may then elect this replica first.
+        is_elected = number > 0 and result.stdout.startswith("ERR You should send CLUSTER FAILOVER to a replica")
+        assert result.stdout.strip() == "OK" or is_elected, result
