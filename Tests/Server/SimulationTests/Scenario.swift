@@ -82,8 +82,10 @@ struct Scenario: Sendable, CustomStringConvertible {
         // A script copies what it reads, and copies count toward `maxmemory`.
         case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .snapshots: return !self[.largeReads]
         // Without its replies, nobody knows which requests were refused halfway.
-        case .leavingClients, .silentRequests:
-            return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
+        case .leavingClients: return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
+        // The same holds for these, and a reply that will be dropped is copied too.
+        case .silentRequests:
+            return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup] && !self[.largeReads]
         default: return true
         }
     }
