@@ -15,7 +15,8 @@ LIBRARY = "#!lua name=library\nredis.register_function('one', function() return 
 
 
 def small_target(start, policy):
-    return start({"maxmemory": "8mb", "maxmemory-policy": policy}, binary=peers.redis8())
+    """Without a time limit on eviction, since Redis accepts any write once that has run out."""
+    return start({"maxmemory": "8mb", "maxmemory-policy": policy, "maxmemory-eviction-tenacity": 100}, binary=peers.redis8())
 
 
 def sparse_target(start, policy, buckets):
