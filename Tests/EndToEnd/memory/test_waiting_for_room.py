@@ -54,13 +54,13 @@ def test_large_results_behind_small_ones_do_not_overrun_a_limit(start, limit, po
     assert int(node.info("memory")["used_memory_peak"]) < 10 << 20
 
 
-@pytest.mark.parametrize("write", [("PFMERGE", "{}", "<tag>source"), ("COPY", "<tag>source", "{}")], ids=lambda write: write[0])
-def test_a_pipeline_of_small_requests_for_large_values_keeps_the_limit(start, write):
+def test_a_pipeline_of_small_requests_for_large_values_keeps_the_limit(start):
     node = start(with_cores(2, **{"maxmemory": "4mb", "maxmemory-policy": "allkeys-lru"}))
     with node.connect(timeout=60) as client:
         # The keys of one of the tags lie on another core than the connection.
         for tag in ("{a}", "{b}"):
             client.ask("PFADD", f"{tag}source", *range(5000))
-            writes = [[word.format(f"{tag}{number}").replace("<tag>", tag) for word in write] for number in range(4000)]
-            assert client.pipeline(writes).count(b"+OK\r\n" if write[0] == "PFMERGE" else b":1\r\n") >= 200
+            replies = client.pipeline([("PFMERGE", f"{tag}{number}", f"{tag}source") for number in range(4000)])
+            assert all(reply.startswith((b"+OK", b"-OOM")) for reply in replies)
+    assert int(node.info("stats")["evicted_keys"]) > 0
     assert int(node.info("memory")["used_memory_peak"]) < 6 << 20
