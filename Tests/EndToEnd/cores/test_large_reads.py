@@ -127,6 +127,24 @@ def test_readers_of_a_cache_that_is_two_thirds_full_evict_nothing(start, read, l
     assert all(are_right)
 
 
+@pytest.mark.parametrize("layout", LAYOUTS)
+@pytest.mark.parametrize("form", ["mget", "transaction", "transaction that locks"])
+def test_values_are_not_copied_for_a_reply_that_is_dropped(start, form, layout):
+    node = node_with(start, layout)
+    keys = keys_of(layout, 64)
+    store(node, dict.fromkeys(keys, b"v" * MIB))
+    locking = [("PUBLISH", "news", "read")] if "locks" in form else []
+    reads = [("MGET", *keys)] if form == "mget" else [("MULTI",), ("MGET", *keys), *locking, ("EXEC",)]
+    request = b"".join(encode(*command) for command in [("CLIENT", "REPLY", "OFF"), *reads, ("CLIENT", "REPLY", "ON")])
+    before = node.peak_rss()
+    with Connection(node.address) as connection:
+        assert exchange_resp(connection, request) == b"+OK\r\n"
+        connection.send(encode("CLIENT", "REPLY", "SKIP") + encode("MGET", *keys))
+        assert mget(connection, [(keys[0], b"v" * MIB)])
+    assert node.peak_rss() - before < 32 * MIB
+    wait_for(lambda: node.info("coronet")["shard_bytes_lent"] == "0", "values are still lent")
+
+
 def check_mixed_batches(node, layout, read, connect):
     """Values on both sides of the size from which they are sent from their shard, among misses and repeated keys."""
     dice = random.Random(settings.seed())

@@ -46,8 +46,7 @@ extension Clients {
         let flags = connections[index].flags
         if flags.contains(.scriptClient) { return openScriptAccount(index, base) }
         guard flags.isDisjoint(with: .unlimited) else { return nil }
-        let isSilenced = flags.contains(anyOf: flags.contains(.executing) ? .replyOff : .silenced)
-        if isSilenced || connections[index].dropsOutput { return .discarding }
+        if flags.silencesReply || connections[index].dropsOutput { return .discarding }
         if connections[index].account == nil {
             connections[index].account = OutputAccount(base.node.clientMemory)
         }

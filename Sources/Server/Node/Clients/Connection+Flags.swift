@@ -39,6 +39,8 @@ extension Connection {
         package static var replySkipThis: Self { Self(.replySkipThis) }
         /// The reply of the command under way is dropped.
         static let silenced: Flags = [.replyOff, .replySkipThis, .replySkipNext]
+        /// Whether the current command's reply is dropped. CLIENT REPLY SKIP in a transaction means the command after EXEC.
+        var silencesReply: Bool { contains(anyOf: contains(.executing) ? .replyOff : .silenced) }
         package static var noEvict: Self { Self(.noEvict) }
         package static var noTouch: Self { Self(.noTouch) }
         /// CLIENT IMPORT-SOURCE ON.

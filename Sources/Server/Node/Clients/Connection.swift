@@ -152,10 +152,8 @@ import Wire
 
     /// Whether the client wants no reply to this command; asked once for each, where `silenced` is set.
     mutating func takeSilence() -> Bool {
-        // A transaction is one command: who asks for silence in it means what comes after EXEC.
-        if flags.contains(.executing) { return flags.contains(.replyOff) }
-        passSilence()
-        return true
+        defer { if !flags.contains(.executing) { passSilence() } }
+        return flags.silencesReply
     }
 
     /// A command is over: CLIENT REPLY SKIP passes on to the next, or is over too.

@@ -41,6 +41,11 @@ extension CoreState {
     )
         -> Int
     {
+        // A reply that `endReply` will drop needs no values. Their copies would count toward `maxmemory`.
+        guard !clients.connections[index].flags.silencesReply else {
+            own.endPins(of: pinned, &base)
+            return pinned.byteCount
+        }
         let isNext = clients.connections[index].order.isEmpty
         if !clients.connections[index].reply.isOverLimit {
             if mayAttach(to: index, isSimple: isPlainGet && isNext) {
