@@ -235,6 +235,17 @@ def test_reads_do_not_fill_a_group_because_another_one_evicts(start, count):
     assert ask(node, "SET", "order:new", 1) == b"OK"
 
 
+@pytest.mark.parametrize("is_compressed", [False, True])
+def test_a_group_that_just_fits_loses_no_key_when_it_is_counted_again(start, is_compressed):
+    node = start(with_cores(1, **{
+        "value-compression": "yes" if is_compressed else "no", "maxmemory-policy": "allkeys-lru", "key-group": "orders order:"}))
+    fill(node, is_compressed)
+    rules = f"orders order: max {int(groups(node)['orders']['bytes']) + 10_000} pages page:"
+    assert ask(node, "CONFIG", "SET", "value-compression", "no", "key-group", rules) == b"OK"
+    wait_for(lambda: node.info("keygroups")["groups_recounting"] == "0")
+    assert ask(node, "DBSIZE") == len(VALUES)
+
+
 def test_work_buffers_do_not_change_what_clients_take(start):
     node = start({"value-compression": "yes", "value-compression-idle": 0})
     pairs = list(VALUES.items())

@@ -24,18 +24,20 @@ private final class Cores {
         all = (0..<count).map { Core(CoreMemory(id: CoreID($0), node: node)) }
     }
 
-    private var moment: Moment { Moment(now: start, instant: Instant(nanoseconds: millis * 1_000_000)) }
+    var moment: Moment { Moment(now: start, instant: Instant(nanoseconds: millis * 1_000_000)) }
 
     var bytes: Int { all.reduce(0) { $0 + $1.shard.footprint(ofGroup: 1).bytes } }
 
-    func apply(prefix: String = "a:", max: Int, policy: EvictionPolicy = .allKeysLRU, on cores: [Core]? = nil)
-    {
+    func apply(
+        prefix: String = "a:", max: Int, policy: EvictionPolicy = .allKeysLRU, on cores: [Core]? = nil,
+        recounts: Bool = true
+    ) {
         for core in cores ?? all {
             core.shard.setEvictionRules(EvictionRules(policy: policy))
             core.shard.setKeyGroups([
                 .other, KeyGroupRule(name: "a", prefix: Array(prefix.utf8), maxBytes: max),
             ])
-            while core.shard.isRecountingGroups { core.shard.recountGroups(buckets: 128) }
+            while recounts, core.shard.isRecountingGroups { core.shard.recountGroups(buckets: 128) }
             core.memory.apply(MemorySettings(policy: policy), on: &core.shard, at: moment.instant)
             core.memory.followGroups(of: &core.shard, isEnforcing: true, at: moment.instant)
         }
@@ -51,8 +53,8 @@ private final class Cores {
         }
     }
 
-    func run(pace: EvictionPace? = .atLimit, isPaused: Bool = false) {
-        for _ in 0..<200 {
+    func run(pace: EvictionPace? = .atLimit, isPaused: Bool = false, turns: Int = 200) {
+        for _ in 0..<turns {
             millis += 1
             for core in all {
                 core.memory.tendGroups(
@@ -95,6 +97,45 @@ struct GroupLimitTests {
         cores.book()
         let owed = cores.all[0].memory.groups.evictors[1]?.unpaidBytes
         #expect(owed == (isPaused ? cores.bytes - 100_000 : 0))
+    }
+
+    /// Slices of the recount, turns, pauses and writes come in any order.
+    @Test(arguments: [1, 2, 4], 1...4)
+    func writesDoNotPayForWhatARecountFinds(coreCount: Int, seed: Int) {
+        var dice = Dice(seed: freshSeed("writes during a recount") + UInt64(seed))
+        let cores = Cores(count: coreCount)
+        for core in cores.all { cores.store(2000 / coreCount, on: core) }
+        cores.apply(max: 50_000 + dice.below(500_000), recounts: false)
+        var (writes, evictedByWrites) = (0, 0)
+        while cores.all.contains(where: { $0.shard.isRecountingGroups }) {
+            let core = cores.all[dice.below(coreCount)]
+            core.shard.recountGroups(buckets: 1 + dice.below(16))
+            let isPaused = dice.below(2) == 0
+            cores.run(pace: isPaused ? nil : .ahead, isPaused: isPaused, turns: dice.below(2))
+            let keys = core.shard.keyCount
+            core.memory.review(1, on: &core.shard)
+            _ = core.memory.makeRoom(1000, in: .group(1), on: &core.shard, locks: NoLocks(), at: cores.moment)
+            let mayRun = core.memory.keepSize(
+                in: .group(1), isResult: false, on: &core.shard, locks: NoLocks(), at: start)
+            (writes, evictedByWrites) = (writes + 1, evictedByWrites + keys - core.shard.keyCount)
+            cores.store(1, prefix: "a:new\(writes):", on: core)
+            #expect(mayRun)
+        }
+        // Half of what is freed goes to the older excess, and each write also makes room for itself.
+        #expect(evictedByWrites <= 3 * writes)
+        #expect(cores.all[0].memory.groups.evictors[1]?.shared.added ?? .max <= 1300 * writes)
+    }
+
+    @Test func aNewGroupThatJustFitsLosesNoKey() {
+        let cores = Cores(count: 1)
+        cores.store(500, on: cores.all[0])
+        cores.apply(prefix: "a", max: 1 << 30)
+        cores.apply(max: cores.bytes + 1000, recounts: false)
+        while cores.all[0].shard.isRecountingGroups {
+            cores.all[0].shard.recountGroups(buckets: 16)
+            cores.run(pace: .ahead)
+        }
+        #expect(cores.all.map { $0.shard.keyCount } == [500])
     }
 
     @Test func withNothingToEvictWritesAreRefused() {

@@ -23,6 +23,13 @@ extension Shard {
         return footprint(ofGroup: group).bytes
     }
 
+    /// Bytes stored less bytes freed, since an arbitrary start: only the difference of two readings under the same key groups has a meaning.
+    /// `usedBytes(of:)` cannot measure a change. During a recount it grows without writes, and misses the keys that are not counted yet.
+    @inline(__always) package func netStoredBytes(of scope: KeyScope) -> Int {
+        guard case .group(let group) = scope else { return usedBytes }
+        return footprint(ofGroup: group).bytes + ledger.accounts[group].recountCorrection
+    }
+
     @inline(__always) package func evictableCount(of scope: KeyScope) -> Int {
         guard case .group(let group) = scope else { return evictableCount }
         return footprint(ofGroup: group).evictable(by: eviction.rules.policy)

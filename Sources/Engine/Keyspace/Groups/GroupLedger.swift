@@ -8,6 +8,8 @@ struct GroupLedger: ~Copyable {
     struct Account {
         var events = GroupEvents()
         var held = Footprint()
+        /// What `held.bytes` lacks to follow only real changes: those of keys that await the recount, less the keys that it has found.
+        var recountCorrection = 0
         /// With no more bytes than this, it loses no key to the node's eviction. Below 0 without a reserve.
         var floor = -1
         /// With more bytes than this, writes have to ask first.

@@ -19,7 +19,9 @@ extension Shard {
 
     @inline(__always)
     private mutating func book(_ change: Footprint, of entry: Entry, to group: Int, in database: Int) {
-        if ledger.uncountedDatabases > 0, !isCounted(entry, in: database) { return }
+        if ledger.uncountedDatabases > 0, !isCounted(entry, in: database) {
+            return ledger.accounts[group].recountCorrection &+= change.bytes
+        }
         ledger.book(change, to: group, in: database)
     }
 

@@ -69,7 +69,9 @@ extension Shard {
         let isOver = !scan(database, from: &cursor, buckets: buckets)
         for id in ledger.search.ids {
             let entry = Entry(id.handle, arena.addresses)
-            ledger.book(footprint(of: entry), to: ledger.tree.group(of: entry.keyRun), in: database)
+            let (found, group) = (footprint(of: entry), ledger.tree.group(of: entry.keyRun))
+            ledger.book(found, to: group, in: database)
+            ledger.accounts[group].recountCorrection -= found.bytes
         }
         ledger.parts[database].cursor = isOver ? .max : cursor
         if isOver { ledger.uncountedDatabases -= 1 }

@@ -6,9 +6,9 @@ struct EvictionWork {
     /// The debt for this core's writes that has not been assigned to a core yet. It is negative if this core has freed more than it owed,
     /// which happens because keys are evicted whole.
     var pending = 0
-    /// The shard's used bytes at the end of the last turn, from which growth is measured.
+    /// `Shard.netStoredBytes` at the end of the last turn, from which growth is measured.
     var usedBytesBefore = 0
-    /// The shard's used bytes at the last `Evictor.book`.
+    /// `Shard.netStoredBytes` at the last `Evictor.book`.
     var bookedBytes = 0
     /// See `Evictor.keepSize`.
     var ceiling: Int?

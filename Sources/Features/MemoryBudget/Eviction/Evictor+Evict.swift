@@ -18,7 +18,7 @@ extension Evictor {
 
     /// Bytes that have come in since the last slice.
     func growth(of shard: borrowing Shard) -> Int {
-        shard.usedBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore
+        shard.netStoredBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore
     }
 
     /// Evicts for this turn's slice of time.
@@ -30,8 +30,7 @@ extension Evictor {
         keepsDebts: Bool = false,
         at moment: Moment
     ) {
-        // Keys join a group when its rules have changed.
-        book(shard, isWritten: scope == .all || !shard.isRecountingGroups)
+        book(shard)
         let (pressure, instant, growth) = (pressure(of: shard), moment.instant, growth(of: shard))
         work.noteExceeding(pressure.isOver, at: instant)
         defer { forgetGrowth(of: shard) }
@@ -153,7 +152,7 @@ extension Evictor {
     ) -> (keys: Int, bytes: Int, counted: Int, isExhausted: Bool, isStuck: Bool, isSearching: Bool) {
         book(shard)
         defer { book(shard) }
-        let (began, before, hasLocks) = (Cycles.now(), shard.usedBytes(of: scope), !locks.isIdle)
+        let (began, before, hasLocks) = (Cycles.now(), shard.netStoredBytes(of: scope), !locks.isIdle)
         var (keys, skipped, counted, used) = (0, 0, 0, before)
         var (isExhausted, isSearching) = (false, false)
         while counted < bytes, before - used < choice.freedBytesMax {
@@ -184,7 +183,7 @@ extension Evictor {
                 continue
             }
             remove(victim, from: &shard)
-            let left = shard.usedBytes(of: scope)
+            let left = shard.netStoredBytes(of: scope)
             (keys, counted, used) = (keys + 1, counted + min(used - left, choice.portion), left)
             if keys % EvictionWork.keysPerLook == 0, Cycles.now() &- began >= cycles { break }
         }

@@ -19,17 +19,16 @@ extension Evictor {
     var unpaidBytes: Int { max(0, shared.added - shared.paid) }
 
     /// Enters what this core has stored or freed since it last did so.
-    /// - Parameter isWritten: false if the keys have grown without writes.
-    mutating func book(_ shard: borrowing Shard, isWritten: Bool = true) {
-        let used = shard.usedBytes(of: scope)
-        let change = used - exchange(&work.bookedBytes, with: used)
+    mutating func book(_ shard: borrowing Shard) {
+        let stored = shard.netStoredBytes(of: scope)
+        let change = stored - exchange(&work.bookedBytes, with: stored)
         guard pressure(of: shard).isOver || unpaidBytes > 0 else { return work.forgetWaits() }
         // Each core publishes its total before it adds, so the excess includes all that has been added.
         var added = shared.added
         publish(shard)
         readTotals()
         let excess = pressure(of: shard).excess
-        if isWritten, case let bytes = min(change, excess), bytes > 0 {
+        if case let bytes = min(change, excess), bytes > 0 {
             shared.add(bytes)
             added += bytes
         }
@@ -101,7 +100,7 @@ extension Evictor {
     {
         book(shard)
         guard unpaidBytes > scale / 16 else { return true }
-        work.ceiling = work.ceiling ?? shard.usedBytes(of: scope)
+        work.ceiling = work.ceiling ?? shard.netStoredBytes(of: scope)
         for _ in 0..<EvictionWork.searchesMax where overgrowth(of: shard) > 0 {
             let owed = overgrowth(of: shard)
             let choice = Choice(sparesAbove: 2 * owed)
@@ -112,6 +111,6 @@ extension Evictor {
     }
 
     func overgrowth(of shard: borrowing Shard) -> Int {
-        work.ceiling.map { shard.usedBytes(of: scope) - $0 } ?? 0
+        work.ceiling.map { shard.netStoredBytes(of: scope) - $0 } ?? 0
     }
 }

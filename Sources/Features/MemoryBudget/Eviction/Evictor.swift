@@ -55,8 +55,8 @@ package struct Evictor {
 
     /// Starts measuring growth from the present size, so that the existing data causes no debt.
     mutating func forgetGrowth(of shard: borrowing Shard) {
-        (work.usedBytesBefore, work.freedThisTurn, work.cyclesThisTurn) = (shard.usedBytes(of: scope), 0, 0)
-        work.bookedBytes = work.usedBytesBefore
+        work.bookedBytes = shard.netStoredBytes(of: scope)
+        (work.usedBytesBefore, work.freedThisTurn, work.cyclesThisTurn) = (work.bookedBytes, 0, 0)
     }
 
     // MARK: The totals

@@ -17,9 +17,7 @@ extension ShardOwner {
         memory.readTotals()
         let pace = evictionPace(mode, base)
         if memory.groups.isInUse {
-            let own =
-                !memory.groups.areEnforced
-                ? nil : pace == .ahead && shard.isRecountingGroups ? .atLimit : pace
+            let own = memory.groups.areEnforced ? pace : nil
             let isPaused = mode.isPaused && memory.groups.areEnforced
             memory.tendGroups(on: &shard, locks: locks, pace: own, isPaused: isPaused, at: base.moment)
         }

@@ -68,6 +68,36 @@ struct GroupLedgerTests {
         #expect(shard.checkInvariants() == [])
     }
 
+    @Test func aRecountMeasuresChangesAsAShardWithoutOneDoes() {
+        var (counted, counting) = (makeShard(), makeShard())
+        var dice = Dice(seed: freshSeed("changes during a recount"))
+        func change(_ key: [UInt8], to length: Int, on shard: inout Shard) {
+            if length % 3 > 0 {
+                shard.set(key, Array(repeating: 1, count: length))
+            } else if let id = shard.look(key) {
+                shard.remove(id, in: db0)
+            }
+        }
+        func changeBoth(times: Int) {
+            for _ in 0..<times {
+                let (key, length) = (bytes("a\(dice.below(3000))"), dice.below(300))
+                change(key, to: length, on: &counted)
+                change(key, to: length, on: &counting)
+            }
+        }
+        counted.setKeyGroups(groupRules(["a1"]))
+        changeBoth(times: 5000)
+        counting.setKeyGroups(groupRules(["a1"]))
+        let offset = counted.usedBytes(of: .group(1)) - counting.netStoredBytes(of: .group(1))
+        var offsets: [Int] = []
+        while counting.isRecountingGroups {
+            counting.recountGroups(buckets: 4)
+            changeBoth(times: 20)
+            offsets.append(counted.usedBytes(of: .group(1)) - counting.netStoredBytes(of: .group(1)))
+        }
+        #expect(offsets.count > 20 && Set(offsets) == [offset])
+    }
+
     @Test(arguments: EvictionPolicy.allCases.filter { $0 != .noEviction })
     func evictionStopsAtAGroupsFloor(policy: EvictionPolicy) {
         var shard = makeShard()
