@@ -20,6 +20,8 @@ enum Switch: String, CaseIterable, Sendable {
     case calm
     /// Some transactions move so much data between cores that they borrow the shards.
     case longTransactions
+    /// Another key group comes with the lowered limit, so the cores count their keys again while clients write.
+    case recounts
 
     static let drawnLast = allCases.drop { $0 != .loweredLimits }
     fileprivate static let delays: Set<Switch> = [
@@ -35,7 +37,7 @@ enum Switch: String, CaseIterable, Sendable {
         case .oneTag, .compression, .syncReplicas, .largeValues: 10
         case .cluster, .strictOrder, .replica, .keyGroup, .clockSteps, .leavingClients, .pauses: 6
         case .transactions, .scripts, .stalls, .slowCommands, .messages, .keptSteps, .busyReplies,
-            .repeatedKeys:
+            .repeatedKeys, .recounts:
             2
         case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies, .floods, .backgroundWrites,
             .slowDisk:
@@ -68,6 +70,7 @@ struct Scenario: Sendable, CustomStringConvertible {
         case .calm, .storedResults: return self[.memoryLimit] || self[.keyGroup]
         // Compressed fillers take less than the limit is lowered by.
         case .loweredLimits: return (self[.memoryLimit] || self[.keyGroup]) && !self[.compression]
+        case .recounts: return self[.loweredLimits] && self[.keyGroup]
         case .earlyWatches: return self[.transactions] && !self[.cluster]
         case .tokens: return !self[.twoDatabases] && !self[.largeReads]
         case .corePorts: return !self[.cluster]
@@ -82,10 +85,8 @@ struct Scenario: Sendable, CustomStringConvertible {
         // A script copies what it reads, and copies count toward `maxmemory`.
         case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .snapshots: return !self[.largeReads]
         // Without its replies, nobody knows which requests were refused halfway.
-        case .leavingClients: return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
-        // The same holds for these, and a reply that will be dropped is copied too.
-        case .silentRequests:
-            return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup] && !self[.largeReads]
+        case .leavingClients, .silentRequests:
+            return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
         default: return true
         }
     }

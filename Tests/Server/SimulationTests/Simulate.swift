@@ -10,6 +10,8 @@ import Reactor
         var goesOn = false
         var printsDigests = false
         var shrinkSeconds = 30.0
+        /// The switches that are on or off whatever the seed says.
+        var (with, without) = (Set<Switch>(), Set<Switch>())
     }
 
     /// What the handler of a crash prints. It is only replaced between runs, on the thread that may crash.
@@ -19,6 +21,7 @@ import Reactor
         guard let options = parse(Array(CommandLine.arguments.dropFirst())) else {
             print(
                 "usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on] [--digests]"
+                    + " [--with SWITCH]... [--without SWITCH]..."
             )
             exit(2)
         }
@@ -43,6 +46,11 @@ import Reactor
                 options.printsDigests = true
                 continue
             }
+            if name == "--with" || name == "--without" {
+                guard let chosen = rest.popFirst().flatMap(Switch.init) else { return nil }
+                if name == "--with" { options.with.insert(chosen) } else { options.without.insert(chosen) }
+                continue
+            }
             guard let number = rest.popFirst().flatMap({ UInt64($0) }) else { return nil }
             switch name {
             case "--seconds": options.seconds = Double(number)
@@ -62,7 +70,8 @@ import Reactor
         let began = seconds
         var (runs, requests, failed, counts) = (UInt64(0), 0, 0, [Finding.Rule: Int]())
         while runs < options.count, seconds - began < options.seconds, counts.isEmpty || options.goesOn {
-            let scenario = Scenario(seed: options.seed + runs)
+            var scenario = Scenario(seed: options.seed + runs)
+            scenario.switches = scenario.switches.union(options.with).subtracting(options.without)
             unsafe crashNote = Array("\nThe program has ended in: \(scenario)\n".utf8)
             (runs, requests) = (runs + 1, requests + scenario.requests)
             let digest = options.printsDigests ? Digest() : nil

@@ -240,7 +240,8 @@ final class Simulation {
         let (limit, groupLimit) = (
             max(0, history.memory.limit - bytes), max(0, history.memory.groupLimit - bytes)
         )
-        let group = groupLimit > 0 ? ["key-group", "strings s max \(groupLimit)"] : []
+        let rules = "strings s max \(groupLimit)" + (scenario[.recounts] ? " unused ~" : "")
+        let group = groupLimit > 0 ? ["key-group", rules] : []
         lowering = (Request(["CONFIG", "SET", "maxmemory", "\(limit)"] + group), (limit, groupLimit))
     }
 

@@ -59,11 +59,21 @@ import Testing
             (610_001_124, "waiting writes and a debt search a key group for the same rare keys"),
             (640_007_059, "a core stalls right after it has evicted the node's last key"),
             (640_008_439, "a key group gets its only evictable key while it is below its limit"),
+            (730_000_475, "a key group's limit is lowered while its keys are still being counted"),
+            (710_005_680, "CLIENT REPLY drops replies with large values"),
         ])
     func theJudgeFindsNothingAtALimit(seed: UInt64, situation: String) {
         var scenario = Scenario(seed: seed)
+        scenario.switches.remove(.recounts)
         if seed == 610_001_124 { scenario.switches.remove(.longTransactions) }
         for finding in Simulation.run(scenario) { Issue.record("\(situation)\n\(finding)") }
+    }
+
+    @Test(.slow, arguments: [800_000_537, 800_000_565, 800_000_616] as [UInt64])
+    func writesDoNotWaitForWhatARecountFinds(seed: UInt64) {
+        var scenario = Scenario(seed: seed)
+        scenario.switches.formUnion([.keyGroup, .loweredLimits, .calm, .recounts])
+        for finding in Simulation.run(scenario) { Issue.record("\(finding)") }
     }
 
     @Test func everyCommandIsSentOrExcused() {
