@@ -34,6 +34,9 @@ final class MemoryRecord {
     private var unrefusable = 0
     /// The requests that have most recently made a shard grow, now and at each peak.
     private var (growers, peakGrowers, groupPeakGrowers) = ([Request](), [Request](), [Request]())
+    /// A renamed value is on two shards for a moment. These are the unanswered requests that have stored one, and their bytes at each peak.
+    private var movers: [Request] = []
+    private var (peakMoving, groupPeakMoving) = (0, 0)
 
     /// - Parameter request: the one that runs next on this shard.
     /// - Returns: the change of the shard's size.
@@ -60,11 +63,16 @@ final class MemoryRecord {
                 unrefusable += new.bytes - old.bytes
             }
             growers = growers.filter { $0 !== last }.suffix(7) + [last]
+            movers.removeAll { $0 === last || $0.answeredAt != .max }
+            if last.renames { movers.append(last) }
         }
         samples[core] = new
         (bytes, groupBytes) = (bytes + new.bytes - old.bytes, groupBytes + new.groupBytes - old.groupBytes)
-        if bytes > peak { (peak, peakGrowers) = (bytes, growers) }
-        if groupBytes > groupPeak { (groupPeak, groupPeakGrowers) = (groupBytes, growers) }
+        let moving = movers.reduce(0) { $0 + $1.growth }
+        if bytes > peak { (peak, peakGrowers, peakMoving) = (bytes, growers, moving) }
+        if groupBytes > groupPeak {
+            (groupPeak, groupPeakGrowers, groupPeakMoving) = (groupBytes, growers, moving)
+        }
         let least = lowered ?? (limit, groupLimit)
         let isFarOver = [(least.limit, clientBytes.values.reduce(bytes, +)), (least.groupLimit, groupBytes)]
             .contains {
@@ -107,19 +115,17 @@ final class MemoryRecord {
     /// - Parameter waitingBytes: the most that unanswered requests have carried. What has been admitted is stored.
     func judge(cores: Int, waitingBytes: Int) throws(Finding) {
         let limits = [
-            ("the node", limit, peak, peakGrowers),
-            ("the key group", groupLimit, groupPeak, groupPeakGrowers),
+            ("the node", limit, peak, peakGrowers, peakMoving),
+            ("the key group", groupLimit, groupPeak, groupPeakGrowers, groupPeakMoving),
         ]
-        for (name, most, peak, growers) in limits where most > 0 {
-            // A value that moves between two shards is on both for a moment.
-            let moving =
-                growers.filter { $0.operations.contains(where: \.template.command.isRename) }.last?.growth
-                ?? 0
+        for (name, most, peak, growers, moving) in limits where most > 0 {
+            let lastMoved = growers.last(where: \.renames)?.growth ?? 0
             // Their owners evict only from a 16th above the limit on, and refuse only after another. A core notes its size after the
             // request that has passed the first.
             let mayOutgrow = growers.contains(where: \.mayOutgrow)
             let excused =
-                waitingBytes + unrefusable + moving + (mayOutgrow ? most / 8 + cores * growthMax : 0)
+                waitingBytes + unrefusable + max(moving, lastMoved)
+                + (mayOutgrow ? most / 8 + cores * growthMax : 0)
             guard peak > most + most / 64 + cores * growthMax + excused else { continue }
             throw Finding(
                 .limit,
@@ -131,6 +137,8 @@ final class MemoryRecord {
 }
 
 extension Request {
+    fileprivate var renames: Bool { operations.contains(where: \.template.command.isRename) }
+
     fileprivate var mayOutgrow: Bool {
         if case .script = form { return true }
         return operations.contains { $0.template.command.mayOutgrowRequest || $0.template.command == .append }

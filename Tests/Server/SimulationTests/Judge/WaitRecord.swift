@@ -19,7 +19,7 @@ final class WaitRecord {
     /// Bytes that clients have sent or stored, and those of them for which twice as many have not been evicted since.
     private var (added, outstanding) = (0, 0)
     private var evicted = 0
-    private var open: [ObjectIdentifier: (paid: Int, evicted: Int, ahead: Int)] = [:]
+    private var open: [ObjectIdentifier: (paid: Int, evicted: Int, ahead: Int, weight: Int)] = [:]
     private var progressAt = Instant.past
     private var idleTurns: [Int: Int] = [:]
     private var traffic: [Int: UInt64] = [:]
@@ -49,7 +49,9 @@ final class WaitRecord {
         guard isOn else { return }
         if open.isEmpty { noteProgress(at: instant) }
         noteGrowth(request.byteCount + Self.fillerBytes * request.wire.count)
-        open[ObjectIdentifier(request)] = (added - outstanding, evicted, open.count)
+        // Each command across cores takes some turns, so a long transaction counts as several of the usual four commands.
+        let (weight, ahead) = (max(1, request.operations.count / 4), open.values.reduce(0) { $0 + $1.weight })
+        open[ObjectIdentifier(request)] = (added - outstanding, evicted, ahead, weight)
     }
 
     /// A reply is sent together with those to the rest of its pipeline, so only the last one is judged.
@@ -61,7 +63,8 @@ final class WaitRecord {
 
     func judge(waitOf request: Request) throws(Finding) {
         guard let start = open[ObjectIdentifier(request)] else { return }
-        let allowed = 2 * (added - start.paid) + Self.turnsMax * Self.sliceBytes * cores * (1 + start.ahead)
+        let slices = Self.turnsMax * cores * (start.weight + start.ahead)
+        let allowed = 2 * (added - start.paid) + slices * Self.sliceBytes
         guard evicted - start.evicted > allowed else { return }
         throw Finding(
             .slowReply, "\(evicted - start.evicted) bytes instead of \(allowed) went during \(request)")
