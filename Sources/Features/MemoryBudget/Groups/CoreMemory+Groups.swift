@@ -124,7 +124,7 @@ extension CoreMemory {
         return overfull
     }
 
-    private mutating func reviewChangedGroups(on shard: inout Shard) {
+    package mutating func reviewChangedGroups(on shard: inout Shard) {
         while let group = shard.takeChangedGroup() {
             review(group, on: &shard)
             groups.enqueue(group)
@@ -179,6 +179,17 @@ extension CoreMemory {
         } while count < groups.due.count && Cycles.now() < end
         let isAlone = coreCount == 1 || settings.policy == .noEviction
         groups.finish(count) { $0.work.isBehind || !isAlone && $0.work.surveyed.at == nil }
+    }
+
+    // MARK: Values that move between cores
+
+    /// A value has come from another shard, which still has it, so it must not count twice against its group's limits.
+    /// - Returns: what ends that, on any core and whatever the rules are by then. The source has to `reviewChangedGroups` first.
+    package mutating func beginMove(_ move: GroupMove) -> @Sendable () -> Void {
+        let (shared, bytes) = (groups.evictors[move.group]?.shared, move.bytes)
+        shared?.movingBytes.add(bytes, ordering: .relaxed)
+        groups.evictors[move.group]?.work.usedBytesBefore += bytes
+        return { _ = shared?.movingBytes.subtract(bytes, ordering: .relaxed) }
     }
 
     // MARK: Reserves

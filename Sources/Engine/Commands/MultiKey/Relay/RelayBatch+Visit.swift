@@ -185,6 +185,9 @@ extension RelayBatch {
         return work.movedBytes
     }
 
+    /// A renamed value that this side has stored in a key group with limits. The other side removes the original in its next visit.
+    package mutating func takeGroupMove() -> GroupMove? { work.groupMoves.popLast() }
+
     @inline(__always) @_lifetime(copy bytes, copy ranges)
     private static func arguments(of member: RelayMember, _ bytes: RawSpan, _ ranges: Span<ArgumentRange>)
         -> Arguments

@@ -110,6 +110,7 @@ extension RelayVisit {
             return .done
         }
         let before = shard.usedBytes
+        let move = isCopy ? nil : GroupMove(from: call.arguments[1], to: call.arguments[2], on: shard)
         if parcel.isEmpty {
             try applyCarried(of: member, call, on: &shard, effects: &effects)
         } else {
@@ -120,6 +121,7 @@ extension RelayVisit {
         (member.stage, member.isHalfWritten) = (.returned, true)
         member.movedBytes = max(0, shard.usedBytes - before)
         movedBytes.stored += member.movedBytes
+        if let move = move?.measured(on: shard) { groupMoves.append(move) }
         return .leave
     }
 

@@ -36,6 +36,8 @@ struct RelayVisit: ~Copyable {
     var writes: [KeyWrite?] = []
     var phases: [Phases?] = []
     var movedBytes = (stored: 0, removed: 0)
+    /// Bound: one for each member.
+    var groupMoves: [GroupMove] = []
     /// The arguments and the reply of `execute`.
     private var words = ByteBuffer()
     private var answer = ReplyWriter()

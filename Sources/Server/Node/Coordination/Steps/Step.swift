@@ -57,6 +57,8 @@ package final class Step: @unchecked Sendable {
     var isTimed: Bool
     /// The shards judge whether there is memory for what it stores, which may be far more than its request.
     var needsMemory = false
+    /// What to call once the originals are gone of the values that it has renamed within key groups. Bound: one for each command.
+    var groupMoveEndings: [@Sendable () -> Void] = []
     /// What it has written, on its way to the journal, and who receives that. The audience is known when all parts have their keys.
     let block = JournalBlock()
     var audience = Journal.Audience()

@@ -1,6 +1,7 @@
 import Commands
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Service
 import Synchronization
@@ -125,6 +126,28 @@ extension CoreState {
                 let owner = base.owner(of: call.arguments[$0])
                 return owner == base.id || lending.loans[owner] != nil
             }
+    }
+
+    /// Whether a call renames a value that takes much of the room under a memory limit. The owners have to run that themselves: after a
+    /// loan, the destination may report the value before the source has reported its removal, and keys would be evicted for it.
+    func renamesLargeValue(_ call: borrowing Call) -> Bool {
+        guard call.command.isRename, base.tuning.maxMemory > 0 || own.memory.groups.areEnforced else {
+            return false
+        }
+        let bytes =
+            if let loan = lending.loans[base.owner(of: call.arguments[1])] {
+                Self.bytes(ofSourceOf: call, on: loan.shard)
+            } else {
+                Self.bytes(ofSourceOf: call, on: own.shard)
+            }
+        let groups = own.memory.groups.limitedGroups(of: call.keyIndices, in: call.arguments, on: own.shard)
+        return own.memory.resultWindow(ofBytes: bytes, in: groups, on: own.shard) == 1
+    }
+
+    private static func bytes(ofSourceOf call: borrowing Call, on shard: borrowing Shard) -> Int {
+        let key = call.arguments[1]
+        guard let id = shard.locate(key, shard.hash(key), in: call.database) else { return 0 }
+        return shard.bytes(of: id)
     }
 
     /// Runs all phases of a step at once, in place of its messages.

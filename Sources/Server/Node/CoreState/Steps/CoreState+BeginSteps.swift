@@ -43,7 +43,11 @@ extension CoreState {
         (step.time, step.needsMemory) = (call.time, mayOutgrowLimit(index, call))
         if call.flags.contains(.holdsKeys) { step.parent = clients.connections[index].heldLocks?.step }
         if account == nil, step.parent == nil { ordering.keepRecent(step) }
-        if hasShards(index, for: call, profile) { return runOnLoans(step) }
+        if hasShards(index, for: call, profile) {
+            guard step.parts.count > 1, renamesLargeValue(call) else { return runOnLoans(step) }
+            // The transaction's later commands must not overtake this one.
+            exclusive.activeClientHasShards = false
+        }
         withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: client.1) }
         let needsAllKeys = profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
         if verdict == .now, !needsAllKeys { send(step) } else { launch(step) }

@@ -1,5 +1,6 @@
 import Commands
 import Hooks
+import Keyspace
 import Service
 import Wire
 
@@ -91,11 +92,14 @@ extension CoreState {
             part.images = planning.plan.read(
                 whole, keys: keys, replyRoom: room, on: &own.shard, effects: &own.effects)
         case .store:
+            guard command.id.isRename, !lending.isHolding else { return storeWrites(part, of: whole, step) }
             let before = own.shard.usedBytes
+            let move = GroupMove(from: request.arguments[1], to: request.arguments[2], on: own.shard)
             let outcome = storeWrites(part, of: whole, step)
-            if command.id.isRename, !lending.isHolding {
-                part.bytesMoved = max(0, own.shard.usedBytes - before)
-                own.noteMove(of: part.bytesMoved)
+            part.bytesMoved = max(0, own.shard.usedBytes - before)
+            own.noteMove(of: part.bytesMoved)
+            if let move = move?.measured(on: own.shard) {
+                step.groupMoveEndings.append(own.memory.beginMove(move))
             }
             return outcome
         case .apply:
@@ -110,6 +114,7 @@ extension CoreState {
             }
             // Before the origin hears of it: from then on what has moved counts where it is.
             if wasStored, base.tuning.maxMemory > 0, part.core == base.id { own.memory.publish(own.shard) }
+            if !step.groupMoveEndings.isEmpty { own.memory.reviewChangedGroups(on: &own.shard) }
         case .undo: own.undoStores(part, of: whole)
         }
         return .done
@@ -185,6 +190,7 @@ extension CoreState {
         case .planned(let command, let planning):
             let moved = step.parts.reduce(0) { $0 + $1.bytesMoved }
             if moved > 0 { base.node.memory.endMove(of: moved) }
+            for end in step.groupMoveEndings { end() }
             if step.needsMemory { clients.openResultWindow(of: step.client.socket, to: step.resultWindow) }
             let bytes = planning.reply
             if !refuses(command, of: step, &reply) {

@@ -195,6 +195,7 @@ extension CoreState {
         let side = step.parts[0].core == base.id ? 0 : 1
         let part = step.parts[side]
         precondition(part.state == .holding, "a relay runs where it holds its keys")
+        let groupMoveEndings = exchange(&step.groupMoveEndings, with: [])
         var next = RelayBatch.Next.serveWaiters
         while next == .serveWaiters || next == .makeRoom {
             if next == .serveWaiters { own.recordExpired(of: part, base) }
@@ -213,7 +214,14 @@ extension CoreState {
             own.noteMove(of: moved.stored)
             if moved.removed > 0, base.tuning.maxMemory > 0 { own.memory.publish(own.shard) }
             if moved.removed > 0 { base.node.memory.endMove(of: moved.removed) }
+            while let move = relay.batch.takeGroupMove() {
+                step.groupMoveEndings.append(own.memory.beginMove(move))
+            }
             if next == .serveWaiters { serveDeferredWaiters(after: step) }
+        }
+        if !groupMoveEndings.isEmpty {
+            own.memory.reviewChangedGroups(on: &own.shard)
+            for end in groupMoveEndings { end() }
         }
         if relay.batch.hasJudgedResults(on: side) {
             part.resultWindow = own.resultWindow(after: relay.lastResults[side], of: relay.batch)
