@@ -27,6 +27,14 @@ def run_all(server, commands):
         return client.run_all(commands)
 
 
+def leave_room(node, room, is_group):
+    """Sets a limit, and returns it."""
+    wait_for(lambda: int(node.info()["mem_clients_normal"]) < MB)
+    most = int(groups(node)["pages"]["bytes"] if is_group else node.info()["used_memory"]) + room
+    assert ask(node, "CONFIG", "SET", *(("key-group", f"pages page: max {most}") if is_group else ("maxmemory", most))) == b"OK"
+    return most
+
+
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("form", RENAMES)
 @pytest.mark.parametrize("is_group", [False, True], ids=["node", "group"])
@@ -35,9 +43,7 @@ def test_renaming_under_a_limit_evicts_nothing(start, is_group, form, count):
     dice = random.Random(settings.seed())
     sizes = {f"page:{n}": size for n, size in enumerate([0, 100, 30_000, 8 * MB] * 3)}
     run_all(node, [("SET", key, bytes(size)) for key, size in sizes.items()] + [("SET", f"page:idle{n}", "v") for n in range(1000)])
-    wait_for(lambda: int(node.info()["mem_clients_normal"]) < MB)
-    most = int(groups(node)["pages"]["bytes"] if is_group else node.info()["used_memory"]) + 6 * MB
-    assert ask(node, "CONFIG", "SET", *(("key-group", f"pages page: max {most}") if is_group else ("maxmemory", most))) == b"OK"
+    most = leave_room(node, 6 * MB, is_group)
     commands = []
     for n in range(100, 200):
         old, new = dice.choice(list(sizes)), f"page:{n}"
@@ -48,6 +54,24 @@ def test_renaming_under_a_limit_evicts_nothing(start, is_group, form, count):
     assert run_all(node, [("STRLEN", key) for key in sizes]) == list(sizes.values())
     run_all(node, [("SET", f"page:new{n}", bytes(100_000)) for n in range(100)])
     wait_for(lambda: groups(node)["pages"]["bytes"] <= most)
+
+
+@pytest.mark.parametrize("count", [2, 8])
+@pytest.mark.parametrize("name, form", [("RENAME", "transaction"), ("RENAME", "script"), ("RPOPLPUSH", "script")])
+@pytest.mark.parametrize("is_group", [False, True], ids=["node", "group"])
+def test_many_values_that_move_at_once_evict_nothing(start, is_group, name, form, count):
+    node = start(with_cores(count, **{"maxmemory-policy": "allkeys-lru", "key-group": "pages page:"}))
+    run_all(node, [("RPUSH", f"page:{{a}}{n}", bytes(100_000)) for n in range(200)])
+    leave_room(node, 8 * MB, is_group)
+    script = "for i = 1, #KEYS, 2 do redis.call(ARGV[1], KEYS[i], KEYS[i + 1]); collectgarbage() end"
+    with Client(node) as client:
+        for old, new in ["ab", "ba"] * 3:
+            pairs = [(f"page:{{{old}}}{n}", f"page:{{{new}}}{n}") for n in range(200)]
+            if form == "script":
+                client.run("EVAL", script, 400, *[key for pair in pairs for key in pair], name)
+            else:
+                client.run_all([("MULTI",), *[(name, *pair) for pair in pairs], ("EXEC",)])
+    assert ask(node, "DBSIZE") == 200
 
 
 @pytest.mark.parametrize("count", [2, 8])

@@ -69,7 +69,8 @@ struct GroupLedgerTests {
     }
 
     @Test func aRecountMeasuresChangesAsAShardWithoutOneDoes() {
-        var (counted, counting) = (makeShard(), makeShard())
+        var counted = makeShard()
+        var counting = makeShard()
         var dice = Dice(seed: freshSeed("changes during a recount"))
         func change(_ key: [UInt8], to length: Int, on shard: inout Shard) {
             if length % 3 > 0 {

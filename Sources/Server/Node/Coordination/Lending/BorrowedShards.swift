@@ -16,6 +16,9 @@ struct BorrowedShards {
 
     subscript(core: CoreID) -> ShardLoan? { core.index < loans.count ? loans[core.index] : nil }
 
+    /// The bytes by which shards have shrunk here, of which their owners have not told the other cores.
+    var freedBytes: Int { loans.reduce(0) { $0 - min(0, $1?.grownBytes ?? 0) } }
+
     /// Whether all of these shards, which include this core's own, are here.
     func has(_ shards: ShardSet, coreCount: Int) -> Bool {
         var found = 1

@@ -128,18 +128,19 @@ extension CoreState {
             }
     }
 
-    /// Whether a call renames a value that takes much of the room under a memory limit. The owners have to run that themselves: after a
-    /// loan, the destination may report the value before the source has reported its removal, and keys would be evicted for it.
-    func renamesLargeValue(_ call: borrowing Call) -> Bool {
-        guard call.command.isRename, base.tuning.maxMemory > 0 || own.memory.groups.areEnforced else {
-            return false
-        }
-        let bytes =
+    /// Whether the owners have to run a write between shards themselves, because of a memory limit. What leaves a borrowed shard counts
+    /// there until its owner has it back. If that takes much of the room at its destination too, keys would be evicted for it.
+    func movesTooMuchForLoans(_ call: borrowing Call) -> Bool {
+        guard base.tuning.maxMemory > 0 || own.memory.groups.areEnforced else { return false }
+        var bytes = lending.loans.freedBytes
+        if call.command.isRename {
             if let loan = lending.loans[base.owner(of: call.arguments[1])] {
-                Self.bytes(ofSourceOf: call, on: loan.shard)
+                bytes += Self.bytes(ofSourceOf: call, on: loan.shard)
             } else {
-                Self.bytes(ofSourceOf: call, on: own.shard)
+                bytes += Self.bytes(ofSourceOf: call, on: own.shard)
             }
+        }
+        guard bytes > 0 else { return false }
         let groups = own.memory.groups.limitedGroups(of: call.keyIndices, in: call.arguments, on: own.shard)
         return own.memory.resultWindow(ofBytes: bytes, in: groups, on: own.shard) == 1
     }

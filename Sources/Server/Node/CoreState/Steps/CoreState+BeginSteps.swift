@@ -44,7 +44,8 @@ extension CoreState {
         if call.flags.contains(.holdsKeys) { step.parent = clients.connections[index].heldLocks?.step }
         if account == nil, step.parent == nil { ordering.keepRecent(step) }
         if hasShards(index, for: call, profile) {
-            guard step.parts.count > 1, renamesLargeValue(call) else { return runOnLoans(step) }
+            let mayMoveData = profile.route == .multiKey && step.isWrite && step.parts.count > 1
+            guard mayMoveData, movesTooMuchForLoans(call) else { return runOnLoans(step) }
             // The transaction's later commands must not overtake this one.
             exclusive.activeClientHasShards = false
         }
