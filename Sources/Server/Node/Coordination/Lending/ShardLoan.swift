@@ -18,7 +18,7 @@ final class ShardLoan: @unchecked Sendable {
 
     private static var recalledBit: UInt8 { 4 }
     /// The node's memory total may lag behind a shard by this much while its owner sleeps.
-    private static var unreportedBytesMax: Int { 64 << 10 }
+    static var unreportedBytesMax: Int { 64 << 10 }
 
     /// At home, an empty shard that stands in for the owner's while that is away.
     var shard: Shard

@@ -140,7 +140,7 @@ extension CoreState {
                 bytes += Self.bytes(ofSourceOf: call, on: own.shard)
             }
         }
-        guard bytes > 0 else { return false }
+        guard bytes > ShardLoan.unreportedBytesMax else { return false }
         let groups = own.memory.groups.limitedGroups(of: call.keyIndices, in: call.arguments, on: own.shard)
         return own.memory.resultWindow(ofBytes: bytes, in: groups, on: own.shard) == 1
     }
