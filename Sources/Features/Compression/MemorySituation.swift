@@ -17,6 +17,8 @@ package struct MemorySituation {
     let isLoading: Bool
     /// A copy from another node waits for compression once a limit is passed.
     let isCopying: Bool
+    /// The sizes of the key groups with limits are too low, so no value may become plain.
+    let isRecounting: Bool
     /// Of the key group that is nearest to its `max`: the percent of that, and the `max`.
     var fullestGroupPercent = 0
     var fullestGroupBytes = 0
@@ -25,10 +27,10 @@ package struct MemorySituation {
 
     package init(
         used: Int = 0, limit: Int = 0, mayEvict: Bool = false, isLoading: Bool = false,
-        isCopying: Bool = false
+        isCopying: Bool = false, isRecounting: Bool = false
     ) {
         (self.used, self.limit, self.mayEvict) = (used, limit, mayEvict)
-        (self.isLoading, self.isCopying) = (isLoading, isCopying)
+        (self.isLoading, self.isCopying, self.isRecounting) = (isLoading, isCopying, isRecounting)
     }
 
     private func exceeds(percent: Int, with more: Int = 0) -> Bool {
@@ -60,8 +62,8 @@ package struct MemorySituation {
     static func hotPercentMax(mayEvict: Bool) -> Int { mayEvict ? 110 : 94 }
 
     func mayUnpack(_ bytes: Int) -> Bool {
-        !exceeds(percent: Self.hotPercentMax(mayEvict: mayEvict), with: bytes)
+        !isRecounting && !exceeds(percent: Self.hotPercentMax(mayEvict: mayEvict), with: bytes)
     }
 
-    func hasRoomToRestore(_ bytes: Int) -> Bool { !exceeds(percent: 85, with: bytes) }
+    func hasRoomToRestore(_ bytes: Int) -> Bool { !isRecounting && !exceeds(percent: 85, with: bytes) }
 }

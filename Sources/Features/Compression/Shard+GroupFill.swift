@@ -9,21 +9,14 @@ extension Shard {
         return Int(100 * min(2, max(0, 1 - (Double(room(inGroup: group)) - Double(bytes)) / Double(most))))
     }
 
-    /// During a recount, even a full group seems to have room.
-    private func isFillKnown(ofGroup group: Int) -> Bool {
-        !isRecountingGroups || keyGroupRules[group].maxBytes == 0
-    }
-
     /// Whether a value's group stays well below its `max` if the value becomes plain.
     func hasRoomInGroup(toDecompress id: EntryID) -> Bool {
-        let group = keyGroup(of: key(of: id))
-        return isFillKnown(ofGroup: group) && fillPercent(ofGroup: group, adding: valueLength(of: id)) < 90
+        fillPercent(ofGroup: keyGroup(of: key(of: id)), adding: valueLength(of: id)) < 90
     }
 
     /// A hot value may take more. What counts is whether its own group has keys to evict.
     func hasRoomInGroup(forHotValue id: EntryID) -> Bool {
         let group = keyGroup(of: key(of: id))
-        guard isFillKnown(ofGroup: group) else { return false }
         let percent = fillPercent(ofGroup: group, adding: valueLength(of: id))
         return percent == 0
             || percent < MemorySituation.hotPercentMax(mayEvict: evictableCount(of: .group(group)) > 0)

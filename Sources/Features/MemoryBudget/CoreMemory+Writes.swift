@@ -62,6 +62,20 @@ extension CoreMemory {
         return max(1, least / max(1, bytes))
     }
 
+    /// Whether so many bytes can count twice for a moment, for the node and these groups: they start no eviction, or fit into the
+    /// hundredth of a limit that eviction keeps free.
+    package func mayCountTwice(_ bytes: Int, in written: [Int], on shard: borrowing Shard) -> Bool {
+        func fits(under pressure: MemoryPressure) -> Bool {
+            bytes <= max(pressure.limit / 128, MemoryPressure.floor(of: pressure.limit) - pressure.used)
+        }
+        for group in written {
+            if let evictor = groups.evictors[group], !fits(under: evictor.pressure(of: shard)) {
+                return false
+            }
+        }
+        return fits(under: whole.pressure(of: shard))
+    }
+
     /// Whether a limit is exceeded by more than the eighth of it that writes which cannot wait may take.
     package func isFarOver(_ scope: KeyScope, on shard: borrowing Shard) -> Bool {
         var pressure = whole.pressure(of: shard)

@@ -77,17 +77,20 @@ def test_many_values_that_move_at_once_evict_nothing(start, is_group, name, form
 @pytest.mark.parametrize("count", [2, 8])
 def test_commands_keep_their_order_around_the_rename_of_a_large_value(start, count):
     """Such a rename leaves the borrowed shards to their owners. A node of one core without a limit is the model."""
-    node, model, replica = start(with_cores(count, **{"key-group": "pages page: max 1mb"})), start(with_cores(1)), start(with_cores(2))
+    node, model, replica = start(with_cores(count, **{"key-group": "pages page:"})), start(with_cores(1)), start(with_cores(2))
     follow(replica, node)
     dice = random.Random(settings.seed())
     keys = [f"page:{n}" for n in range(6)]
+    # The six values fit beside these, but a second copy of one soon takes the group above 95 %.
+    run_all(node, [("SET", f"page:ballast{n}", bytes(10_000)) for n in range(1000)])
+    leave_room(node, 800_000, is_group=True)
     script = "redis.call('APPEND', {0}, 's'); redis.call('RENAME', {0}, {1}); return redis.call('APPEND', {1}, 't')"
 
     def command(with_scripts):
         one, other = dice.choices(keys, k=2)
         scripts = [("EVAL", script.format("KEYS[1]", "KEYS[2]"), 2, one, other), ("EVAL", script.format("ARGV[1]", "ARGV[2]"), 0, one, other)]
         return dice.choice([
-            ("RENAME", one, other), ("RENAMENX", one, other), ("SETRANGE", one, 70_000, "x"), ("APPEND", one, "a"), ("STRLEN", one),
+            ("RENAME", one, other), ("RENAMENX", one, other), ("SETRANGE", one, 90_000, "x"), ("APPEND", one, "a"), ("STRLEN", one),
             ("EXISTS", one, other), ("COPY", one, other, "REPLACE"), *scripts * with_scripts])
 
     for _ in range(150):

@@ -126,6 +126,23 @@ struct GroupLimitTests {
         #expect(cores.all[0].memory.groups.evictors[1]?.shared.added ?? .max <= 1300 * writes)
     }
 
+    @Test func theTotalsAreIncompleteUntilEveryCoreHasCounted() {
+        let cores = Cores(count: 2)
+        func areIncomplete() -> [Bool] {
+            cores.run(turns: 2)
+            return cores.all.map { $0.memory.groups.areIncomplete }
+        }
+        cores.store(500, on: cores.all[1])
+        cores.apply(max: 1_000_000, recounts: false)
+        #expect(areIncomplete() == [true, true])
+        cores.all[1].shard.recountGroups(buckets: .max)
+        #expect(areIncomplete() == [false, false])
+        cores.apply(max: 2_000_000, on: [cores.all[1]])
+        #expect(areIncomplete() == [true, true])
+        cores.apply(max: 1_000_000, on: [cores.all[1]])
+        #expect(areIncomplete() == [false, false])
+    }
+
     @Test func aNewGroupThatJustFitsLosesNoKey() {
         let cores = Cores(count: 1)
         cores.store(500, on: cores.all[0])

@@ -11,6 +11,7 @@ extension CoreMemory {
     package mutating func followGroups(of shard: inout Shard, isEnforcing: Bool, at instant: Instant) {
         defer { groups.areEnforced = isEnforcing && groups.isInUse }
         guard shard.keyGroupGeneration != groups.generation else { return }
+        if groups.isCountedHere { groups.shared?.countedCores.subtract(1, ordering: .relaxed) }
         for group in groups.limited { groups.evictors[group]?.leave() }
         if groups.isInUse { node.groups.leave(groups.rules) }
         let rules = shard.keyGroupRules
@@ -20,7 +21,7 @@ extension CoreMemory {
         (groups.isInUse, whole.publishesKeys) = (!groups.limited.isEmpty, !groups.limited.isEmpty)
         guard groups.isInUse else { return }
         let shared = node.groups.join(rules)
-        (groups.shared, groups.isDue) = (shared, rules.map { _ in false })
+        (groups.shared, groups.isDue, groups.areIncomplete) = (shared, rules.map { _ in false }, true)
         groups.evictors = rules.indices.map { group in
             shared.groups[group].map { Evictor(id: id, scope: .group(group), shared: $0.eviction) }
         }
@@ -109,7 +110,19 @@ extension CoreMemory {
         if !groups.due.isEmpty {
             runSlices(on: &shard, locks: locks, pace: pace, isPaused: isPaused, at: moment)
         }
+        followRecounts(on: &shard)
         followStrain(on: &shard)
+    }
+
+    /// Call it after the changed groups have been published.
+    private mutating func followRecounts(on shard: inout Shard) {
+        if !groups.isCountedHere, !shard.isRecountingGroups {
+            groups.isCountedHere = true
+            groups.shared?.countedCores.add(1, ordering: .releasing)
+        }
+        let isComplete = groups.shared?.countedCores.load(ordering: .acquiring) == coreCount
+        guard exchange(&groups.areIncomplete, with: !isComplete), isComplete else { return }
+        for group in groups.limited { review(group, on: &shard) }
     }
 
     /// The groups that have changed lately, are above their `max`, and have keys to evict.

@@ -11,6 +11,10 @@ package struct GroupLimits {
     package internal(set) var isInUse = false
     /// And writes have to keep them. A replica only counts: its primary evicts for it.
     package internal(set) var areEnforced = false
+    /// The totals lack keys that some core has yet to count under these rules, so even a full group may seem to have room.
+    package internal(set) var areIncomplete = false
+    /// This core is one of `SharedGroupLimits.countedCores`.
+    var isCountedHere = false
 
     var rules: [KeyGroupRule] = [] {
         didSet { alone = rules.indices.map { [$0] } }

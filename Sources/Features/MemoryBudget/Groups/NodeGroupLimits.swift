@@ -41,6 +41,8 @@ final class SharedGroupLimits: Sendable {
     let bells: DebtBells
     /// How many groups are above their `max`.
     let overCount = Atomic<Int>(0)
+    /// How many cores have all their keys in the totals.
+    let countedCores = Atomic<Int>(0)
 
     init(rules: [KeyGroupRule], coreCount: Int) {
         let bells = DebtBells(coreCount: coreCount)

@@ -142,7 +142,7 @@ extension CoreState {
         }
         guard bytes > ShardLoan.unreportedBytesMax else { return false }
         let groups = own.memory.groups.limitedGroups(of: call.keyIndices, in: call.arguments, on: own.shard)
-        return own.memory.resultWindow(ofBytes: bytes, in: groups, on: own.shard) == 1
+        return !own.memory.mayCountTwice(bytes, in: groups, on: own.shard)
     }
 
     private static func bytes(ofSourceOf call: borrowing Call, on shard: borrowing Shard) -> Int {

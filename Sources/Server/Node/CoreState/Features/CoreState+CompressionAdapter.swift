@@ -9,7 +9,8 @@ extension CoreState {
         if limit > base.tuning.maxMemory { own.memory.readTotals() }
         let situation = MemorySituation(
             used: own.pressure(base).used, limit: limit, mayEvict: own.shard.evictableCount > 0,
-            isLoading: base.conditions.contains(.loading), isCopying: own.memory.isCopying(at: base.instant))
+            isLoading: base.conditions.contains(.loading), isCopying: own.memory.isCopying(at: base.instant),
+            isRecounting: own.memory.groups.areIncomplete)
         own.compression.run(on: &own.shard, in: situation, at: base.instant)
         while !own.compression.actions.isEmpty, let action = own.compression.actions.next() {
             _ = perform(action) { state, training in
