@@ -100,6 +100,7 @@ final class Simulation {
         scheduler.actOutside = { [unowned self] in act() }
         scheduler.afterTurn = { [unowned self] cpu in
             guard cpu.world === primary.world, cpu.core.state.lending.isHome else { return }
+            history.noteEndOfTurn(of: cpu.index)
             history.memory.clientBytes.merge(
                 [cpu.index: cpu.core.state.own.memory.clientBytes], uniquingKeysWith: max)
             history.sampleMemory(cpu.core.state.own.shard, of: cpu.index, before: nil)

@@ -46,6 +46,7 @@ import Testing
                 "writes wait behind a relay for less than a millisecond, on a core with nothing to evict"
             ),
             (480_026_667, "a key is to be evicted when only the later of a relay's two readers has run"),
+            (850_002_057, "a copy is read while its owner stalls after a write that has changed nothing"),
         ])
     func theJudgeFindsNothing(seed: UInt64, situation: String) {
         var scenario = Scenario(seed: seed)

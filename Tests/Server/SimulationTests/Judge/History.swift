@@ -11,6 +11,8 @@ final class History {
         let request: Request
         let writes: Bool
         var isFromCopy = false
+        /// Its reply tells of no write after this event. A copy outlives a write that changes nothing, while the owner's turn goes on.
+        var seesUpTo = Int.max
     }
 
     let space: KeySpace
@@ -121,6 +123,11 @@ final class History {
 
     // MARK: Shards
 
+    /// By core: the last event before the end of its latest turn.
+    private var turnEnds: [Int: Int] = [:]
+
+    func noteEndOfTurn(of core: Int) { turnEnds[core] = events }
+
     func sampleMemory(_ shard: borrowing Shard, of core: Int, before request: Request?) {
         waits.noteChange(memory.sample(shard, of: core, before: request, at: scheduler.monotonic), of: core)
     }
@@ -164,6 +171,7 @@ final class History {
             }
             var access = Access(request: request, writes: operation.writes(key))
             if case .command = request.form { access.isFromCopy = command.way == .withoutOwner }
+            if access.isFromCopy { access.seesUpTo = turnEnds[space.keys[key].core] ?? 0 }
             accesses[key].append(access)
         }
     }

@@ -21,10 +21,15 @@ struct SerialOrder {
                 numbers[ObjectIdentifier($0.request)] != nil && $0.request.depends(on: key, history.space)
             }
             followConflicts(accesses, reason: "on \(history.space.keys[key].name.summary)")
-            var known = Int.max
+            var (known, later) = (Int.max, [History.Access]())
             for access in accesses.reversed() {
-                known = min(known, access.request.answeredAt)
-                if access.writes { access.request.knownAt = min(access.request.knownAt, known) }
+                later.append(access)
+                if access.writes {
+                    let first = later.partition { $0.seesUpTo >= access.request.ranAt }
+                    known = later[first...].reduce(known) { min($0, $1.request.answeredAt) }
+                    later.removeSubrange(first...)
+                    access.request.knownAt = min(access.request.knownAt, known)
+                }
                 keysUsed[ObjectIdentifier(access.request), default: []].append(key)
             }
         }
