@@ -88,7 +88,7 @@ def test_commands_keep_their_order_around_the_rename_of_a_large_value(start, cou
 
     def command(with_scripts):
         one, other = dice.choices(keys, k=2)
-        scripts = [("EVAL", script.format("KEYS[1]", "KEYS[2]"), 2, one, other), ("EVAL", script.format("ARGV[1]", "ARGV[2]"), 0, one, other)]
+        scripts = [("EVAL", script.format(f"{table}[1]", f"{table}[2]"), named, one, other) for table, named in (("KEYS", 2), ("ARGV", 0))]
         return dice.choice([
             ("RENAME", one, other), ("RENAMENX", one, other), ("SETRANGE", one, 90_000, "x"), ("APPEND", one, "a"), ("STRLEN", one),
             ("EXISTS", one, other), ("COPY", one, other, "REPLACE"), *scripts * with_scripts])
