@@ -196,6 +196,8 @@ final class History {
             }
         }
         guard let key = space.numbers[name] else { return }
+        // A key with a deadline could have been evicted too.
+        if deadline != nil { memory.noteVictim(name, on: space.keys[key].core) }
         let removal = Request(.removal(key: key, database: database, deadline: deadline))
         removal.ranAt = nextEvent()
         removals.append(removal)
