@@ -242,8 +242,12 @@ final class Reference {
             let state = shard.state(of: space.keys[place.key], in: place.database)
             guard state != versions[place]?.last?.state || certainly.contains(place) else { continue }
             changed.append((place, versions[place]?.count ?? 0))
-            let isExpiry =
-                state == .absent && (0..<now).contains(versions[place]?.last?.state.deadline ?? -1)
+            let old = versions[place]?.last?.state ?? .absent
+            // As in Redis, SWAPDB changes nothing by putting an expired key in the place of a missing one.
+            let swapsInExpired =
+                request.operations.map(\.template.command) == [.swapdb]
+                && [old, state].allSatisfy { $0 == .absent || (0..<now).contains($0.deadline) }
+            let isExpiry = swapsInExpired || state == .absent && (0..<now).contains(old.deadline)
             versions[place]?.append(Version(state: state, request: request, isExpiry: isExpiry))
             if !isExpiry { changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt) }
             for read in trackedReads.removeValue(forKey: place) ?? []
