@@ -29,7 +29,6 @@ def run_all(server, commands):
 
 def leave_room(node, room, is_group):
     """Sets a limit, and returns it."""
-    wait_for(lambda: int(node.info()["mem_clients_normal"]) < MB)
     most = int(groups(node)["pages"]["bytes"] if is_group else node.info()["used_memory"]) + room
     assert ask(node, "CONFIG", "SET", *(("key-group", f"pages page: max {most}") if is_group else ("maxmemory", most))) == b"OK"
     return most
