@@ -77,6 +77,13 @@ import Testing
         for finding in Simulation.run(scenario) { Issue.record("\(finding)") }
     }
 
+    @Test(.slow, arguments: [890_001_462, 910_001_761, 911_003_193] as [UInt64])
+    func aWatchSeesAWriteToAnExpiredKey(seed: UInt64) {
+        var scenario = Scenario(seed: seed)
+        if seed == 910_001_761 { scenario.switches.formUnion([.transactions, .earlyWatches, .clockSteps]) }
+        for finding in Simulation.run(scenario) { Issue.record("\(finding)") }
+    }
+
     @Test func everyCommandIsSentOrExcused() {
         let sent = Set((Template.common + Template.rare).map(\.command) + Template.sentOtherwise)
         let excused = Set(Template.excused.flatMap(\.commands))

@@ -66,6 +66,12 @@ struct Absences {
         watched[Self.name(hash, database)]?.stateBefore
     }
 
+    func hashes(in database: Int) -> [KeyHash] {
+        watched.keys.filter { watched[$0]?.database == database }.map {
+            KeyHash(rawValue: $0 ^ Self.salt(database))
+        }
+    }
+
     /// Two databases have changed places: what one of them has is forgotten.
     mutating func forget(in first: Int, _ second: Int, where isThere: (KeyHash) -> Bool) {
         for name in watched.keys {

@@ -74,6 +74,23 @@ extension Shard {
             holds(hash, in: first, at: now) || holds(hash, in: second, at: now)
         }
         self.absences = absences
+        for database in [first, second] {
+            for hash in absences.hashes(in: database) {
+                if let expired = locate(hash, in: database) { watchExpired(expired) }
+            }
+        }
+    }
+
+    private func locate(_ hash: KeyHash, in database: Int) -> EntryID? {
+        var found: EntryID?
+        _ = databases[database].table.holds(hash, arena.addresses) { entry in
+            // Unsafe: read at once; the entry is live.
+            let key = unsafe entry.keyBytes
+            guard self.hash(of: entry) == hash else { return false }
+            found = unsafe locate(RawSpan(_unsafeBytes: key), hash, in: DatabaseIndex(number: database))
+            return true
+        }
+        return found
     }
 
     /// Whether a database has a key of this hash whose time is not over.

@@ -67,13 +67,13 @@ extension Shard {
         }
         let moved = Table.replace(place, with: block, arena.addresses)
         if ledger.isOn { bookArrival(entry(moved), hash, in: database, expiry: expiry) }
-        noteWrite(moved)
         if let expiry { schedule(moved, expiry, database) }
         if block != id.handle {
             arena.free(id.handle)
         } else if origin != database {
             arena.give(block, toHeap: databases[database].heap)
         }
+        noteWrite(moved)
         startOverIfEmpty(origin)
         changes &+= 1
         return moved
@@ -100,6 +100,7 @@ extension Shard {
     private mutating func clearPlace(for key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID? {
         let database = index.number
         guard let there = locate(key, hash, in: index) else { return enter(.none, hash, database) }
+        if !absences.isEmpty { endAbsence(of: there) }
         preserveKeepingPin(there, in: database)
         countRemovalInGroup(there, database)
         if ledger.isOn { bookDeparture(entry(there), from: database, .deleted) }

@@ -205,7 +205,10 @@ extension Shard {
         // In place with the same flags the key already lies where it belongs.
         if block != id.handle || flags != oldHeader.flags { unsafe entry.fill(key, at: header.keyOffset) }
         unsafe entry.fill(value, at: valueOffset)
-        if header.isVersioned { entry.version = takeVersion() }
+        if header.isVersioned {
+            entry.version = takeVersion()
+            if !absences.isEmpty { absences.noteCreation(hash, database, version: takeVersion()) }
+        }
         if let expiry {
             entry.expiry = expiry
             if !oldHeader.isExpiring { index(expiry, of: id, database) }

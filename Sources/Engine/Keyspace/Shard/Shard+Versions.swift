@@ -64,6 +64,8 @@ extension Shard {
     /// A write has happened to the entry.
     mutating func noteWrite(_ id: EntryID) {
         let entry = entry(id)
-        if entry.header.isVersioned { entry.version = takeVersion() }
+        guard entry.header.isVersioned else { return }
+        entry.version = takeVersion()
+        if !absences.isEmpty { endAbsence(of: id) }
     }
 }

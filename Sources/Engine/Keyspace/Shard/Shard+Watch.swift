@@ -22,7 +22,9 @@ extension Shard {
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis
     ) -> WatchedState {
         guard let found = find(key, hash, in: index, at: now, .peek) else {
-            return WatchedState(version: absences.watch(hash, index.number, version: takeVersion()))
+            let state = absences.watch(hash, index.number, version: takeVersion())
+            if let expired = locate(key, hash, in: index) { watchExpired(expired) }
+            return WatchedState(version: state)
         }
         // Giving it a version may move the entry.
         let expiry = expiry(of: found)
@@ -31,6 +33,18 @@ extension Shard {
         return WatchedState(
             version: versioned.flatMap { watchedVersion(of: $0) } ?? 0, exchange: databases[index].exchange,
             expiry: expiry)
+    }
+
+    /// A key that is watched as missing still has its expired entry. A write with an earlier time can reach that: one of the primary, or
+    /// one after the clock was set back. Only the writes to an entry with a version are noticed.
+    mutating func watchExpired(_ id: EntryID) {
+        if entry(id).header.isExpiring, version(of: id) == nil { endAbsence(of: id) }
+    }
+
+    /// Those who watch the entry's key as missing are told of a change.
+    @inline(never)
+    mutating func endAbsence(of id: EntryID) {
+        absences.noteCreation(hash(of: entry(id)), owner(of: id), version: takeVersion())
     }
 
     /// Whether a key's state is not what it was. That ends the watch.
@@ -61,10 +75,10 @@ extension Shard {
     /// A string has got zeros at its end and nothing else, because what was to be written there did not fit. That is a change, and gives
     /// it another version; but those who watch the key need not hear of it.
     public mutating func noteGrowth(of id: EntryID) {
-        let old = watchedVersion(of: id)
-        noteWrite(id)
         changes &+= 1
-        guard let old, let new = currentVersion(of: id) else { return }
+        guard let old = watchedVersion(of: id) else { return }
+        let new = takeVersion()
+        entry(id).version = new
         equate(new, with: withoutGrowth(old))
     }
 
