@@ -21,14 +21,15 @@ COMMANDS = [
 ]
 
 
-def is_aborted(server, key, source, size, command):
+def outcome(server, key, source, size, command):
+    """The reply of EXEC, and how many keys have expired so far."""
     with server.connect() as watcher, server.connect() as writer:
         assert writer.command("DEBUG", "SET-ACTIVE-EXPIRE", 0) == b"+OK\r\n"
         writer.pipeline([("SET", source, "v"), ("SET", key, bytes(size), "PX", 1), ("SET", "timer", "v", "PX", 2)])
         wait_for(lambda: writer.ask("EXISTS", "timer") == 0)
         watcher.ask("WATCH", key)
         writer.pipeline([command.format(key=key, source=source).split(), ("DEL", key)])
-        return watcher.pipeline([("MULTI",), ("PING",), ("EXEC",)])[-1] == b"*-1\r\n"
+        return watcher.pipeline([("MULTI",), ("PING",), ("EXEC",)])[-1], server.info()["expired_keys"]
 
 
 @pytest.mark.parametrize("count", [1, 8])
@@ -37,4 +38,4 @@ def test_a_write_is_noticed_although_the_key_is_gone_again(start, count):
     dice = random.Random(settings.seed())
     for command in COMMANDS * 4:
         case = (f"{{{dice.randrange(3)}}}key", f"{{{dice.randrange(3)}}}source", dice.choice([0, 10, 2_000_000]), command)
-        assert is_aborted(node, *case) == is_aborted(redis, *case), case
+        assert outcome(node, *case) == outcome(redis, *case), case

@@ -37,9 +37,10 @@ extension MultiKey {
             || isCareful && shard.find(name, hash, in: call.database, at: call.now, call.writing) != nil
         guard let source else { throw .noSuchKey }
         if isCareful { reply.integer(isTaken ? 0 : 1) } else { reply.ok() }
+        guard !isTaken else { return }
         // Removing an expired target may have moved the source to another bucket.
-        guard !isTaken, let id = isCareful ? shard.locate(call.key, sourceHash, in: call.database) : source
-        else {
+        let mayHaveMoved = isCareful || shard.removeIfExpired(name, hash, in: call.database, at: call.now)
+        guard let id = mayHaveMoved ? shard.locate(call.key, sourceHash, in: call.database) : source else {
             return
         }
         let moved = shard.move(id, from: call.database, to: name, hash, in: call.database, at: call.now)

@@ -92,15 +92,9 @@ extension Shard {
         guard let database = (0..<databaseCount).first(where: { databases[$0].heap == moved.home }) else {
             return nil
         }
-        var found: EntryID?
-        _ = databases[database].table.holds(moved.hash, arena.addresses) { entry in
-            guard entry.header.hasTrees, entry.trees.isAway,
-                heap ?? entry.trees.main.heap == entry.trees.main.heap,
-                hash(of: entry) == moved.hash
-            else { return false }
-            found = unsafe locate(
-                RawSpan(_unsafeBytes: entry.keyRun.buffer), moved.hash, in: DatabaseIndex(number: database))
-            return true
+        let found = locate(moved.hash, in: database) { entry in
+            entry.header.hasTrees && entry.trees.isAway
+                && heap ?? entry.trees.main.heap == entry.trees.main.heap
         }
         return found.map { ($0, database) }
     }

@@ -66,6 +66,29 @@ extension Shard {
         notify("keymiss", .miss, key: key, in: index.number)
     }
 
+    /// Whether the key had expired. Unlike `find`, it counts as no use of the key.
+    package mutating func removeIfExpired(
+        _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis
+    ) -> Bool {
+        guard let id = locate(key, hash, in: index), isExpired(id, at: now) else { return false }
+        expire(id, index.number)
+        return true
+    }
+
+    /// An entry whose key has this hash, expired or not.
+    func locate(_ hash: KeyHash, in database: Int, where isMeant: (Entry) -> Bool = { _ in true }) -> EntryID?
+    {
+        var found: EntryID?
+        _ = databases[database].table.holds(hash, arena.addresses) { entry in
+            guard isMeant(entry), self.hash(of: entry) == hash else { return false }
+            // Unsafe: read at once; the entry is live.
+            found = unsafe locate(
+                RawSpan(_unsafeBytes: entry.keyRun.buffer), hash, in: DatabaseIndex(number: database))
+            return true
+        }
+        return found
+    }
+
     /// The entry with this key, also when its time is over and it only has not been removed yet.
     @inline(__always) public func locate(_ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID?
     {

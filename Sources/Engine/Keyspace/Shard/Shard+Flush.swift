@@ -81,18 +81,6 @@ extension Shard {
         }
     }
 
-    private func locate(_ hash: KeyHash, in database: Int) -> EntryID? {
-        var found: EntryID?
-        _ = databases[database].table.holds(hash, arena.addresses) { entry in
-            // Unsafe: read at once; the entry is live.
-            let key = unsafe entry.keyBytes
-            guard self.hash(of: entry) == hash else { return false }
-            found = unsafe locate(RawSpan(_unsafeBytes: key), hash, in: DatabaseIndex(number: database))
-            return true
-        }
-        return found
-    }
-
     /// Whether a database has a key of this hash whose time is not over.
     private func holds(_ hash: KeyHash, in database: Int, at now: UnixMillis) -> Bool {
         databases[database].table.holds(hash, arena.addresses) { entry in

@@ -66,7 +66,7 @@ extension Shard {
     ) -> Int {
         let (index, keyHash) = (DatabaseIndex(number: database), hash(key))
         guard isOfFields else {
-            if let id = locate(key, keyHash, in: index), isExpired(id, at: now) { expire(id, database) }
+            _ = removeIfExpired(key, keyHash, in: index, at: now)
             return 0
         }
         guard var hash = collection(.hash, key, keyHash, in: index, at: now, .peek), let id = hash.id,
