@@ -61,6 +61,7 @@ import Testing
             (640_007_059, "a core stalls right after it has evicted the node's last key"),
             (640_008_439, "a key group gets its only evictable key while it is below its limit"),
             (730_000_475, "a key group's limit is lowered while its keys are still being counted"),
+            (920_006_959, "a transaction swaps in an expired key, which goes right after it"),
             (710_005_680, "CLIENT REPLY drops replies with large values"),
         ])
     func theJudgeFindsNothingAtALimit(seed: UInt64, situation: String) {

@@ -158,7 +158,11 @@ final class Reference {
                 return request.operations.last { $0.keys.contains(key) && $0.ranAt < expiry.ranAt }
                     === operation
             }
-            expiries.removeAll { isDue($0) && remove(by: $0) != nil }
+            expiries.removeAll { expiry in
+                guard isDue(expiry), let place = remove(by: expiry) else { return false }
+                storedAndGone.insert(place)
+                return true
+            }
             try replay(operation, of: request, client, reply: reply)
             for expiry in expiries where isDue(expiry) {
                 if let place = remove(by: expiry) { storedAndGone.insert(place) }
@@ -245,7 +249,7 @@ final class Reference {
             let old = versions[place]?.last?.state ?? .absent
             // As in Redis, SWAPDB changes nothing by putting an expired key in the place of a missing one.
             let swapsInExpired =
-                request.operations.map(\.template.command) == [.swapdb]
+                request.operations.contains { $0.template.command == .swapdb }
                 && [old, state].allSatisfy { $0 == .absent || (0..<now).contains($0.deadline) }
             let isExpiry = swapsInExpired || state == .absent && (0..<now).contains(old.deadline)
             versions[place]?.append(Version(state: state, request: request, isExpiry: isExpiry))
