@@ -55,6 +55,7 @@ extension Simulation {
         var next: Instant?
         func plan(_ instant: Instant) { if instant > now { next = min(next ?? instant, instant) } }
         for client in clients {
+            if let request = client.takeArriving() { history.waits.noteArrival(of: request) }
             if client.readsAt <= now { receive(client) } else { plan(client.readsAt) }
         }
         guard requestsLeft > 0 else { return next }

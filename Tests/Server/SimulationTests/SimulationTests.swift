@@ -85,6 +85,10 @@ import Testing
         for finding in Simulation.run(scenario) { Issue.record("\(finding)") }
     }
 
+    @Test(.slow) func aRequestThatArrivesInPiecesHasNotWaitedForEviction() {
+        for finding in Simulation.run(Scenario(seed: 930_005_961)) { Issue.record("\(finding)") }
+    }
+
     @Test func everyCommandIsSentOrExcused() {
         let sent = Set((Template.common + Template.rare).map(\.command) + Template.sentOtherwise)
         let excused = Set(Template.excused.flatMap(\.commands))

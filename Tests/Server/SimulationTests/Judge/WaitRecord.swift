@@ -54,6 +54,9 @@ final class WaitRecord {
         open[ObjectIdentifier(request)] = (added - outstanding, evicted, ahead, weight)
     }
 
+    /// The network may take many turns to deliver a request, piece by piece. Its wait begins with the last one.
+    func noteArrival(of request: Request) { open[ObjectIdentifier(request)]?.evicted = evicted }
+
     /// A reply is sent together with those to the rest of its pipeline, so only the last one is judged.
     func judge(answered request: Request, at instant: Instant) throws(Finding) {
         defer { open[ObjectIdentifier(request)] = nil }

@@ -1,5 +1,6 @@
-import Reactor
 import Wire
+
+@testable import Reactor
 
 /// A connection to a simulated node.
 final class Client {
@@ -18,6 +19,8 @@ final class Client {
     var invalidatedAt: [[UInt8]: Int] = [:]
 
     private var awaited: [Request] = []
+    /// Bytes that it has sent, those that the node had at the last look, and where each awaited request ends among them.
+    private var (sentBytes, deliveredBytes, ends) = (0, 0, [Int]())
     private var unparsed = ByteBuffer()
 
     init(_ number: Int, _ peer: SimulatedPeer) { (self.number, self.peer) = (number, peer) }
@@ -37,7 +40,15 @@ final class Client {
                 bytes += [13, 10]
             }
             peer.send(bytes)
+            sentBytes += bytes.count
         }
+        ends.append(sentBytes)
+    }
+
+    /// The oldest awaited request, if the node has received a piece of it since the last call.
+    func takeArriving() -> Request? {
+        let before = exchange(&deliveredBytes, with: sentBytes - peer.outgoing.count)
+        return before < min(deliveredBytes, ends.first ?? 0) ? awaited.first : nil
     }
 
     /// Reads what has arrived.
@@ -62,6 +73,7 @@ final class Client {
                     throw Finding(.reply, "\(request) has asked for no reply")
                 }
                 if request.replies.count == request.wire.count || request.onlyReply != nil {
+                    ends.removeFirst()
                     answered(awaited.removeFirst())
                 }
             } else {
