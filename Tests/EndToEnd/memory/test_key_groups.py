@@ -266,6 +266,22 @@ def test_a_reserve_does_not_pay_for_what_others_have_caused(start, cores, excess
         assert groups(node)["a"]["keys"] >= 480
 
 
+@pytest.mark.parametrize("count", [1, 2, 8])
+def test_small_requests_for_large_values_do_not_take_a_reserve_past_maxmemory(start, count):
+    node = start(with_cores(count, **{"key-group": "a a: reserved 14mb", "maxmemory-policy": "volatile-lru"}))
+    fill(node, "a:", 500, "EX", 1000)
+    fill(node, "b:", 3500)
+    size, dice = 100 * KIB, random.Random(settings.seed())
+    ask(node, "SET", "b:source", bytes(size))
+    most = sum(group["bytes"] for group in groups(node).values())
+    assert ask(node, "CONFIG", "SET", "maxmemory", int(most)) == b"OK"
+    with node.connect(timeout=60) as client:
+        for key in (f"a:new{number}" for number in range(200)):
+            client.ask(*dice.choice([("SETBIT", key, 8 * size, 1), ("SETRANGE", key, size, "x"), ("COPY", "b:source", key)]))
+        assert client.ask("SET", "a:plain", VALUE, "EX", 1000) == b"OK"
+    assert sum(group["bytes"] for group in groups(node).values()) <= most + most / 8 + (count + 1) * size
+
+
 def test_a_value_that_cannot_fit_beside_the_reserves_is_refused(start, cores):
     node = start({"key-group": "a a: reserved 8mb", "maxmemory": "16mb", "maxmemory-policy": "allkeys-lru"}, cores=cores)
     fill(node, "a:", 1800)

@@ -209,10 +209,12 @@ extension CoreMemory {
 
     /// The node is above `maxmemory`, and all keys that could go are reserved. Then a group pays for its own write, and not for the
     /// excess, which others may have caused. Only a small one, as rounding leaves it, is worked off too.
+    /// - Parameter mayOutgrow: the write can store far more than the `bytes` that it pays for, so it is refused far above the limit.
     package mutating func evictOwnKeys(
-        of group: Int, for bytes: Int, on shard: inout Shard, at moment: Moment
+        of group: Int, for bytes: Int, mayOutgrow: Bool, on shard: inout Shard, at moment: Moment
     ) -> Room {
         guard hasKeysToEvict(in: .group(group), with: shard) else { return .none }
+        if mayOutgrow, isFarOver(.all, on: shard) { return .none }
         whole.work.lackedRoomAt = whole.work.lackedRoomBefore
         let (excess, near) = (whole.pressure(of: shard).excess, settings.limit / 64)
         let wanted = bytes + (excess <= near ? min(excess, bytes) : 0)

@@ -44,7 +44,8 @@ extension CoreState {
         }
         var room = makeRoom(for: bytes, isCopy: demand.isCopy, bytesToFit: demand.bytesToFit, marks: &marks)
         if room == .none, demand.bytesToFit == 0, let group = demand.soleGroup {
-            room = own.memory.evictOwnKeys(of: group, for: bytes, on: &own.shard, at: base.moment)
+            room = own.memory.evictOwnKeys(
+                of: group, for: bytes, mayOutgrow: demand.mayOutgrow, on: &own.shard, at: base.moment)
         }
         return room == .made ? .admitted : room == .later ? .later() : .lacksMemory
     }

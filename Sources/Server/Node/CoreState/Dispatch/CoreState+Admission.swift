@@ -84,6 +84,7 @@ extension CoreState {
             if own.memory.groups.areEnforced, !clients.isPrimaryLink(index) {
                 demand.groups = own.groupsWritten(by: command, arguments)
                 demand.soleGroup = own.soleGroupWritten(by: command, arguments)
+                demand.mayOutgrow = own.mayOutgrowRequest(command, arguments)
                 groupError = own.refusalOfOversized(command, arguments)
                 if groupError != nil { demand.bytesOverLimit = nil }
             }

@@ -26,6 +26,8 @@ package struct Demand {
     var mayWriteAnyGroup = false
     /// Set if all of that data goes to one of them.
     var soleGroup: Int?
+    /// It can store far more in that group than it has sent.
+    var mayOutgrow = false
 
     init(
         flags: CommandFlags, refusal: String? = nil, pausesAs: CommandFlags? = nil, bytesOverLimit: Int? = nil

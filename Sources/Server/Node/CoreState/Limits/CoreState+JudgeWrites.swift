@@ -49,14 +49,11 @@ extension CoreState {
     ) -> MemoryRefusal? {
         for group in groups where !hasRoom(for: growth, in: .group(group)) { return .groupIsFull(group) }
         if hasRoom(for: growth, in: .all) { return nil }
-        guard let soleGroup, !own.memory.hasKeysToEvict(in: .all, with: own.shard),
-            growth == .asSent || !own.memory.isFarOver(.all, on: own.shard)
-        else {
-            return .nodeIsFull
-        }
+        guard let soleGroup, !own.memory.hasKeysToEvict(in: .all, with: own.shard) else { return .nodeIsFull }
         let brought = WriteCost.bytesBrought(byteCount: bytes, keys: 1)
-        return own.memory.evictOwnKeys(of: soleGroup, for: brought, on: &own.shard, at: base.moment) == .none
-            ? .nodeIsFull : nil
+        let room = own.memory.evictOwnKeys(
+            of: soleGroup, for: brought, mayOutgrow: growth != .asSent, on: &own.shard, at: base.moment)
+        return room == .none ? .nodeIsFull : nil
     }
 
     /// A limit is passed when a write of a batch is about to run. False if the write is refused. A share of a divided transaction cannot
