@@ -85,8 +85,16 @@ import Testing
         for finding in Simulation.run(scenario) { Issue.record("\(finding)") }
     }
 
-    @Test(.slow) func aRequestThatArrivesInPiecesHasNotWaitedForEviction() {
-        for finding in Simulation.run(Scenario(seed: 930_005_961)) { Issue.record("\(finding)") }
+    @Test(
+        .slow,
+        arguments: [
+            (930_005_961, "a request arrives in pieces while an excess is evicted"),
+            (940_003_008, "a pipeline fills a key group whose keys are still being counted"),
+            (940_005_043, "a key group seems to have a key to evict, but the node has none"),
+            (940_006_858, "a core stalls right after a command has removed the node's last evictable key"),
+        ])
+    func theJudgeFindsNothingWithAllSwitchesDrawn(seed: UInt64, situation: String) {
+        for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }
     }
 
     @Test func everyCommandIsSentOrExcused() {

@@ -11,6 +11,10 @@ final class MemoryRecord {
         /// The keys that the shard can evict, of all and in the group, and until when it had none.
         var evictable = [1, 1]
         var emptyUntil = [Instant.past, .past]
+        /// How many keys the command that has begun since can remove. Its core may stall before the next sample.
+        var removable = 0
+        /// The generation of the key groups under which the shard has counted all of its keys.
+        var counted: Int?
     }
 
     /// 0 for none.
@@ -32,6 +36,8 @@ final class MemoryRecord {
     private(set) var growthMax = 0
     /// What scripts have added above a limit with nothing left to evict, after a write that needs no memory under it. Redis lets those go on too.
     private var unrefusable = 0
+    /// What writes have added before all cores had counted their keys. Until then a group's size is unknown, and it can exceed its limit.
+    private var addedDuringRecount = 0
     /// The requests that have most recently made a shard grow, now and at each peak.
     private var (growers, peakGrowers, groupPeakGrowers) = ([Request](), [Request](), [Request]())
     /// A renamed value is on two shards for a moment. These are the unanswered requests that have stored one, and their bytes at each peak.
@@ -49,10 +55,15 @@ final class MemoryRecord {
         let new = Sample(
             bytes: shard.usedBytes, groupBytes: groupLimit > 0 ? shard.footprint(ofGroup: 1).bytes : 0,
             request: request ?? old.request, evictable: evictable,
-            emptyUntil: zip(evictable, old.emptyUntil).map { $0 == 0 ? Self.still : min($1, now) })
+            emptyUntil: zip(evictable, old.emptyUntil).map { $0 == 0 ? Self.still : min($1, now) },
+            removable: request?.removableKeyCount ?? 0,
+            counted: shard.isRecountingGroups ? nil : shard.keyGroupGeneration)
         if let last = old.request, new.bytes > old.bytes {
             last.growth += new.bytes - old.bytes
             growthMax = max(growthMax, last.growth)
+            if samples.values.contains(where: { $0.counted == nil || $0.counted != old.counted }) {
+                addedDuringRecount += new.bytes - old.bytes
+            }
             let isFull = (1..<max(1, bytes)).contains(lowered?.limit ?? limit) && shard.evictableCount == 0
             let isGroupFull =
                 (1..<max(1, groupBytes)).contains(lowered?.groupLimit ?? groupLimit)
@@ -105,7 +116,11 @@ final class MemoryRecord {
         else { return }
         // A core that stalls tells the others late.
         let since = Instant(nanoseconds: request.sent.instant.nanoseconds - 30_000_000)
-        let isEmpty = (0..<2).contains { scope in samples.values.allSatisfy { $0.emptyUntil[scope] >= since }
+        let isEmpty = (0..<2).contains { scope in
+            samples.values.allSatisfy {
+                $0.emptyUntil[scope] >= since
+                    || [limit, groupLimit][scope] > 0 && $0.evictable[scope] <= $0.removable
+            }
         }
         guard !evictsNothing, !isEmpty, !request.mayOutgrow || farOverUntil < since else { return }
         throw Finding(.refusal, "\(request)")
@@ -115,16 +130,16 @@ final class MemoryRecord {
     /// - Parameter waitingBytes: the most that unanswered requests have carried. What has been admitted is stored.
     func judge(cores: Int, waitingBytes: Int) throws(Finding) {
         let limits = [
-            ("the node", limit, peak, peakGrowers, peakMoving),
-            ("the key group", groupLimit, groupPeak, groupPeakGrowers, groupPeakMoving),
+            ("the node", limit, peak, peakGrowers, peakMoving, 0),
+            ("the key group", groupLimit, groupPeak, groupPeakGrowers, groupPeakMoving, addedDuringRecount),
         ]
-        for (name, most, peak, growers, moving) in limits where most > 0 {
+        for (name, most, peak, growers, moving, uncounted) in limits where most > 0 {
             let lastMoved = growers.last(where: \.renames)?.growth ?? 0
             // Their owners evict only from a 16th above the limit on, and refuse only after another. A core notes its size after the
             // request that has passed the first.
             let mayOutgrow = growers.contains(where: \.mayOutgrow)
             let excused =
-                waitingBytes + unrefusable + max(moving, lastMoved)
+                waitingBytes + unrefusable + uncounted + max(moving, lastMoved)
                 + (mayOutgrow ? most / 8 + cores * growthMax : 0)
             guard peak > most + most / 64 + cores * growthMax + excused else { continue }
             throw Finding(
@@ -138,6 +153,11 @@ final class MemoryRecord {
 
 extension Request {
     fileprivate var renames: Bool { operations.contains(where: \.template.command.isRename) }
+
+    fileprivate var removableKeyCount: Int {
+        operations.filter(\.template.writes).map { $0.template.isForWholeShards ? .max : $0.keys.count }.max()
+            ?? 0
+    }
 
     fileprivate var mayOutgrow: Bool {
         if case .script = form { return true }
