@@ -8,6 +8,10 @@ extension Simulation {
     func work() throws {
         (waitingBytesMax, lastAnswer) = (0, (scheduler.monotonic, scheduler.turns))
         requestsLeft = scenario.requests
+        // A core that sleeps from here on has keys too.
+        for cpu in primary.cpus where cpu.core.state.lending.isHome {
+            history.sampleMemory(cpu.core.state.own.shard, of: cpu.index, before: nil)
+        }
         history.waits.cores = scenario[.calm] ? scenario.cores : 0
         defer { history.waits.cores = 0 }
         scheduler.stallRarity = scenario[.stalls] ? random.pick([50, 300, 2000]) : 0

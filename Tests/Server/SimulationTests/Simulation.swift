@@ -101,8 +101,8 @@ final class Simulation {
         scheduler.afterTurn = { [unowned self] cpu in
             guard cpu.world === primary.world, cpu.core.state.lending.isHome else { return }
             history.noteEndOfTurn(of: cpu.index)
-            history.memory.clientBytes.merge(
-                [cpu.index: cpu.core.state.own.memory.clientBytes], uniquingKeysWith: max)
+            history.memory.noteClientBytes(
+                cpu.core.state.own.memory.clientBytes, of: cpu.index, at: scheduler.monotonic)
             history.sampleMemory(cpu.core.state.own.shard, of: cpu.index, before: nil)
             let bytes =
                 cpu.core.state.base.statistics.counters.bytesReceived

@@ -92,6 +92,8 @@ import Testing
             (940_003_008, "a pipeline fills a key group whose keys are still being counted"),
             (940_005_043, "a key group seems to have a key to evict, but the node has none"),
             (940_006_858, "a core stalls right after a command has removed the node's last evictable key"),
+            (950_002_387, "a core counts large client buffers and evicts for them within one turn"),
+            (950_002_756, "a key group is full before some cores have had a turn"),
         ])
     func theJudgeFindsNothingWithAllSwitchesDrawn(seed: UInt64, situation: String) {
         for finding in Simulation.run(Scenario(seed: seed)) { Issue.record("\(situation)\n\(finding)") }

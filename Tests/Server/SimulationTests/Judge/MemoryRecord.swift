@@ -23,7 +23,9 @@ final class MemoryRecord {
     var lowered: (limit: Int, groupLimit: Int)?
     var (evictsNothing, hasOnlyGroupLimit) = (false, false)
     /// By core: the most that its clients have taken.
-    var clientBytes: [Int: Int] = [:]
+    private var clientBytes: [Int: Int] = [:]
+    /// By core: the most that all keys have taken since the end of its last turn.
+    private var turnPeaks: [Int: Int] = [:]
     /// Until when a limit was passed by a 16th.
     private var farOverUntil = Instant.past
     private static let still = Instant(nanoseconds: .max / 2)
@@ -84,6 +86,7 @@ final class MemoryRecord {
         if groupBytes > groupPeak {
             (groupPeak, groupPeakGrowers, groupPeakMoving) = (groupBytes, growers, moving)
         }
+        turnPeaks = turnPeaks.mapValues { max($0, bytes) }
         let least = lowered ?? (limit, groupLimit)
         let isFarOver = [(least.limit, clientBytes.values.reduce(bytes, +)), (least.groupLimit, groupBytes)]
             .contains {
@@ -91,6 +94,17 @@ final class MemoryRecord {
             }
         farOverUntil = isFarOver ? Self.still : min(farOverUntil, now)
         return old.bytes == 0 ? 0 : new.bytes - old.bytes
+    }
+
+    /// At the end of a turn. The core may have counted its clients at any point of it, and evicted for them since.
+    func noteClientBytes(_ count: Int, of core: Int, at now: Instant) {
+        let keyBytes = turnPeaks.updateValue(0, forKey: core) ?? 0
+        guard count > clientBytes[core] ?? 0 else { return }
+        clientBytes[core] = count
+        let most = lowered?.limit ?? limit
+        if most > 0, clientBytes.values.reduce(keyBytes, +) > most + most / 16 {
+            farOverUntil = max(farOverUntil, now)
+        }
     }
 
     /// Other cores learn within a turn that a core's last key has gone, and it may stall before its next sample.
