@@ -25,7 +25,8 @@ def outcome(server, key, source, size, command):
     """The reply of EXEC, and how many keys have expired so far."""
     with server.connect() as watcher, server.connect() as writer:
         assert writer.command("DEBUG", "SET-ACTIVE-EXPIRE", 0) == b"+OK\r\n"
-        writer.pipeline([("SET", source, "v"), ("SET", key, bytes(size), "PX", 1), ("SET", "timer", "v", "PX", 2)])
+        writer.pipeline([("SET", source, "v"), ("SET", key, bytes(size), "PX", 1)])
+        writer.ask("SET", "timer", "v", "PX", 5)
         wait_for(lambda: writer.ask("EXISTS", "timer") == 0)
         watcher.ask("WATCH", key)
         writer.pipeline([command.format(key=key, source=source).split(), ("DEL", key)])
