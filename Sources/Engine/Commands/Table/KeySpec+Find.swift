@@ -74,14 +74,13 @@ extension CommandID {
 
     /// The arguments of a request that are keys to which it may add data. No command has more than one run of them. Allocates nothing.
     package func grownKeyIndices(in arguments: borrowing Arguments) -> KeyIndices {
-        let subcommand =
-            isContainer && arguments.count > 1 ? CommandTable.namedSubcommand(of: self, arguments) : nil
-        let spec =
-            if let subcommand { CommandTable.spec(of: subcommand).growingKeys } else {
-                Self.growingKeys[Int(rawValue)]
-            }
-        guard let spec, self != .bitfield || !CommandSpec.onlyGets(arguments, from: 2) else { return .none }
-        return spec.indices(in: arguments)
+        if isContainer, arguments.count > 1,
+            let subcommand = CommandTable.namedSubcommand(of: self, arguments)
+        {
+            return CommandTable.spec(of: subcommand).growingKeys.indices(in: arguments)
+        }
+        guard self != .bitfield || !CommandSpec.onlyGets(arguments, from: 2) else { return .none }
+        return Self.growingKeys[Int(rawValue)].indices(in: arguments)
     }
 
     private static let growingKeys = CommandTable.specs.map(\.growingKeys)
@@ -160,9 +159,10 @@ extension CommandSpec {
         return keys
     }
 
-    /// The keys to which the command may add data.
-    fileprivate var growingKeys: KeySpec? {
-        flags.contains(.denyOOM) ? keySpecs.first { !$0.flags.isDisjoint(with: [.insert, .update]) } : nil
+    /// The keys to which the command may add data. Not optional, so that a lookup copies nothing.
+    fileprivate var growingKeys: KeySpec {
+        guard flags.contains(.denyOOM) else { return .undeclared([]) }
+        return keySpecs.first { !$0.flags.isDisjoint(with: [.insert, .update]) } ?? .undeclared([])
     }
 
     /// SET reads only where it is told to, BITFIELD writes only where one of its operations does.

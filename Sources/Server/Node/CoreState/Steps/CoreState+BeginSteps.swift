@@ -77,9 +77,12 @@ extension CoreState {
         guard profile.route == .multiKey, base.sharesSteps, !call.flags.contains(.holdsKeys) else {
             return false
         }
-        let result =
-            mayOutgrowLimit(index, call) ? call.command.grownKeyIndices(in: call.arguments).first : nil
-        let groups = result == nil ? [] : own.groupsWritten(by: call.command, call.arguments)
+        var (result, groups): (Int?, [Int]) = (nil, [])
+        if mayOutgrowLimit(index, call) {
+            let grown = call.command.grownKeyIndices(in: call.arguments)
+            result = grown.first
+            groups = own.memory.groups.limitedGroups(of: grown, in: call.arguments, on: own.shard)
+        }
         if verdict != .now { launchLockingWave() }
         // The results of a batch are judged alike.
         if result != nil, ordering.relay.groups ?? groups != groups { launchRelay() }
