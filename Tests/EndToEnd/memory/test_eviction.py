@@ -390,7 +390,8 @@ def test_a_shard_that_is_full_evicts_though_the_node_is_not(start, cores):
     server = start({"shard-reserve": "64mb"}, cores=cores)
     with server.connect(timeout=30) as connection:
         _limit(server, connection, "allkeys-lru", mib=1000)
-        for first in range(0, 200_000, 10_000):
+        # Keys of one length, so that a new one fits where an old one was. test_full_shard.py has sizes that change.
+        for first in range(100_000, 300_000, 10_000):
             assert not _write(connection, range(first, first + 10_000))
         assert int(server.info("stats")["evicted_keys"]) > 0
         assert int(server.info("memory")["used_memory"]) > cores * 40 * MIB

@@ -59,10 +59,7 @@ extension Shard {
     package mutating func admit(bytes: Int, elements: Int, to collection: inout CollectionRef) -> Bool {
         // A sorted set holds each member twice.
         let needed = bytes * (collection.kind == .sortedSet ? 2 : 1) + elements * 24
-        if !loose.pending.isEmpty, needed > arena.roomBytes { freeLooseBlocks(atMost: .max) }
-        collection.isAdmitted =
-            isReplaying
-            || needed <= arena.limitBytes - arena.usedBytes && arena.roomBytes > -arena.limitBytes / 16
+        collection.isAdmitted = admits(bytes: needed)
         return collection.isAdmitted
     }
 

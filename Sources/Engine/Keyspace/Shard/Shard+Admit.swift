@@ -13,11 +13,18 @@ extension Shard {
 // For a write of several strings that must not stop halfway: it asks first, and may then use the reserve behind the limit.
 extension Shard {
     /// Whether so many bytes may be added.
+    @inline(__always)
     package mutating func admits(bytes: Int) -> Bool {
         if !loose.pending.isEmpty, bytes > arena.roomBytes { freeLooseBlocks(atMost: .max) }
-        return isReplaying
+        let fits =
+            isReplaying
             || bytes <= arena.limitBytes - arena.usedBytes && arena.roomBytes > -arena.limitBytes / 16
+        if !fits { arena.noteRefusal(of: bytes) }
+        return fits
     }
+
+    /// Bytes that have found no room since the last call: see `Arena.noteRefusal`.
+    package mutating func takeRefusedBytes() -> Int { exchange(&arena.refusedBytes, with: 0) }
 
     /// Whether so little address space is left that a write of ordinary size may soon be refused.
     package var isNearlyFull: Bool { arena.roomBytes < max(arena.limitBytes / 8, 4 << 20) }

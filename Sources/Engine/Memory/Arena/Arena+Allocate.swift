@@ -23,7 +23,10 @@ extension Arena {
         // Unsafe: span numbers in lists are numbers of live spans (checkInvariants holds them to it).
         var index = unsafe lists[list]
         if index == Span.none {
-            guard let opened = openSlab(sizeClass, heap: heap) else { return nil }
+            guard let opened = openSlab(sizeClass, heap: heap) else {
+                noteRefusal(of: size)
+                return nil
+            }
             index = opened
         }
         let span = unsafe spans + Int(index)
@@ -48,9 +51,16 @@ extension Arena {
         return Handle(rawValue: granule)
     }
 
+    /// Refusals add up to 1 MiB. One of more than 256 KiB does not count, because evicting small keys hardly ever leaves such a gap.
+    @inline(never)
+    package mutating func noteRefusal(of bytes: Int) {
+        if bytes <= 256 << 10 { refusedBytes = min(refusedBytes + bytes, 1 << 20) }
+    }
+
     /// A run of whole pages for one large block.
     private mutating func allocateRun(_ size: Int, heap: Int) -> Handle? {
         guard let pages = UInt32(exactly: size >> Arena.pageShift), let index = findPages(pages) else {
+            noteRefusal(of: size)
             return nil
         }
         unsafe spans[Int(index)].role = .run

@@ -58,6 +58,8 @@ import Synchronization
     var heldPages = 0
     /// By list of slabs with room: where the next plan of compaction begins, if not at its head.
     var surveyed: [Int: UInt32] = [:]
+    /// Bytes that have found no room: see `noteRefusal`. Whoever makes room resets it.
+    package var refusedBytes = 0
     /// Pages free in the arena but not given back to the kernel.
     var dirtyPages = 0
     /// The sizes of all pinned blocks, freed ones included.

@@ -8,6 +8,8 @@ struct EvictionWork {
     var pending = 0
     /// `Shard.netStoredBytes` at the end of the last turn, from which growth is measured.
     var usedBytesBefore = 0
+    /// Bytes that have come from other cores since then. They are new to this shard, but not to the node.
+    var movedInThisTurn = 0
     /// `Shard.netStoredBytes` at the last `Evictor.book`.
     var bookedBytes = 0
     /// See `Evictor.keepSize`.
@@ -48,8 +50,6 @@ struct EvictionWork {
     static let searchesMax = 100
     /// Above the limit, a core checks at least this often for an excess that no core owes.
     static let lookMillis: UInt64 = 20
-    /// One part in so many of a core's address space is kept free.
-    static let spareShare = 8
     /// Keys evicted between two looks at the clock.
     static let keysPerLook = 8
     /// A run of eviction ends after it has skipped so many keys.

@@ -18,7 +18,7 @@ extension Evictor {
 
     /// Bytes that have come in since the last slice.
     func growth(of shard: borrowing Shard) -> Int {
-        shard.netStoredBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore
+        shard.netStoredBytes(of: scope) + work.freedThisTurn - work.usedBytesBefore - work.movedInThisTurn
     }
 
     /// Evicts for this turn's slice of time.
@@ -111,18 +111,6 @@ extension Evictor {
     func barScore(on shard: borrowing Shard, at now: UnixMillis) -> UInt64 {
         guard let bar = shared.terms.bar else { return 0 }
         return shard.score(of: bar, in: scope, at: now)
-    }
-
-    /// Evicts from this shard when its address space is nearly full, however much room the other cores have. Gaps between blocks are left to
-    /// compaction.
-    mutating func keepAddressSpace(of shard: inout Shard, locks: some KeyLocks, at now: UnixMillis) {
-        let growth = growth(of: shard)
-        let most = shard.limitBytes / EvictionWork.spareShare * (EvictionWork.spareShare - 1)
-        let short = shard.usedBytes + shard.bytesAside - most
-        guard growth > 0, short > 0, settings.policy != .noEviction else { return }
-        // There is no time limit: the work is proportional to what was written.
-        _ = evict(
-            atLeast: min(2 * growth, short), within: .max, Choice(), from: &shard, locks: locks, at: now)
     }
 
     // MARK: Evicting

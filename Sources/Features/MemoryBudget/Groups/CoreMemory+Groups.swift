@@ -201,7 +201,7 @@ extension CoreMemory {
     package mutating func beginMove(_ move: GroupMove) -> @Sendable () -> Void {
         let (shared, bytes) = (groups.evictors[move.group]?.shared, move.bytes)
         shared?.movingBytes.add(bytes, ordering: .relaxed)
-        groups.evictors[move.group]?.work.usedBytesBefore += bytes
+        groups.evictors[move.group]?.work.movedInThisTurn += bytes
         return { _ = shared?.movingBytes.subtract(bytes, ordering: .relaxed) }
     }
 

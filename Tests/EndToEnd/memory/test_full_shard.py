@@ -1,0 +1,87 @@
+"""One core reaches `shard-reserve` while the node is far below `maxmemory`."""
+
+import random
+
+import pytest
+
+from support.slots import keys_on_each_core
+from support.waiting import wait_for
+
+pytestmark = pytest.mark.memory_limited
+
+FULL = b"-OOM no room in the shard"
+MIB = 1 << 20
+# A huge page cannot be used while it is being prepared, and one is all that so small a shard keeps free.
+LIMITS = {"shard-reserve": "16mb", "huge-pages": "no", "maxmemory": "1gb", "maxmemory-policy": "allkeys-lru"}
+FORMS = {
+    "alone": lambda words: [words],
+    "transaction": lambda words: [("MULTI",), words, ("EXEC",)],
+    "script": lambda words: [("EVAL", "return redis.call(unpack(ARGV))", 2, *words[1:3], *words)],
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_values_from_another_core_evict_older_keys(start, form):
+    server = start(LIMITS, cores=2)
+    source, tag = keys_on_each_core(2, 1)
+    chance = random.Random(form)
+    with server.connect() as connection:
+        for name, *options in [("RENAME",), ("RENAMENX",), ("COPY",), ("LMOVE", "LEFT", "LEFT")]:
+            connection.ask("FLUSHALL")
+            value = chance.randbytes(chance.randrange(30_000, 200_000))
+            for number in range(24 * MIB // len(value)):
+                target = b"{%s}%04d" % (tag, number)
+                move = FORMS[form]((name, source, target, *options))
+                replies = connection.pipeline([("DEL", source), ("RPUSH", source, value), *move])
+                assert b"-" not in b"".join(replies).replace(value, b""), (name, number)
+            assert connection.ask("DBSIZE") * len(value) > 10 * MIB
+
+
+def _store(connection, command, size, total):
+    """Writes `total` bytes in values of one size, and repeats the writes that are refused."""
+    keys = [f"{command}:{size}:{number:05}" for number in range(total // size)]
+    depth = MIB // 4 // size
+
+    def store_the_rest():
+        while keys:
+            replies = connection.pipeline([(command, key, "v" * size) for key in keys[:depth]])
+            assert all(reply.startswith((b"+OK", b":", FULL)) for reply in replies)
+            refused = [key for key, reply in zip(keys[:depth], replies, strict=True) if reply.startswith(FULL)]
+            keys[:depth] = refused
+            if refused:
+                return False
+        return True
+
+    wait_for(store_the_rest, f"the shard makes no room for {size} bytes", seconds=40, every=0.02)
+
+
+@pytest.mark.parametrize("seed", range(2))
+def test_values_of_a_new_size_replace_the_old_ones(start, seed):
+    server = start(LIMITS, cores=1)
+    chance = random.Random(seed)
+    with server.connect() as connection:
+        for least in chance.sample([1000, 3000, 100_000], 3):
+            _store(connection, "SET", chance.randrange(least, 2 * least), 20 * MIB)
+            assert int(server.info("memory")["used_memory"]) > 7 * MIB
+
+
+@pytest.mark.parametrize("command", ["SET", "RPUSH"])
+def test_a_policy_takes_effect_in_a_shard_that_is_already_full(start, command):
+    server = start({**LIMITS, "maxmemory-policy": "noeviction"}, cores=1)
+    with server.connect() as connection:
+        replies = connection.pipeline([(command, f"old:{number}", "v" * 20_000) for number in range(1000)])
+        assert replies[-1].startswith(FULL)
+        assert int(server.info("stats")["evicted_keys"]) == 0
+        connection.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        _store(connection, command, 20_000, 4 * MIB)
+        assert int(server.info("memory")["used_memory"]) > 11 * MIB
+
+
+def test_no_key_goes_for_a_value_that_may_never_fit(start):
+    server = start(LIMITS, cores=1)
+    with server.connect() as connection:
+        _store(connection, "SET", 20_000, 12 * MIB)
+        for size in (8 * MIB, 20 * MIB):
+            for words in [("SET", "large", "v" * size), ("SETRANGE", "large", size, "v"), ("RPUSH", "large", "v" * size)]:
+                assert connection.command(*words).startswith(FULL)
+        assert int(server.info("stats")["evicted_keys"]) == 0
