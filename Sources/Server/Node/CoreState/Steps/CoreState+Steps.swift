@@ -146,6 +146,7 @@ extension CoreState {
             switch grant {
             case .step(let next) where next.part(of: base.id).state == .refused: ended.append(next)
             case .step(let next):
+                own.locks.setUnused(false, next.part(of: base.id).place)
                 arrive(next)
                 if next.dependence == .alone || next.part(of: base.id).isLast { ended.append(next) }
             case .request(let batch): serveWaiting(batch)
