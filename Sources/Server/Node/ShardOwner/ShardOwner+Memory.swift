@@ -57,6 +57,7 @@ extension ShardOwner {
     /// Once a millisecond, whether or not the feature is in use.
     mutating func limitSpareMemory(_ mode: NodeMode, _ base: inout CoreBase) {
         memory.limitSpareMemory(of: &shard)
+        memory.followRefusals(of: &shard, at: base.instant)
         let limit = mode.configuredMaxMemory
         base.outbox.pooledBytesMax = limit > 0 ? max(64 << 10, limit / 64 / base.coreCount) : .max
         if memory.isCompactionDue(at: base.instant) { base.active.insert(.memory) }
