@@ -256,6 +256,9 @@ extension Router {
     private func continueHandshake(of backend: Backend, _ reply: RawSpan, error: String?) {
         if backend.awaitsSharedReply {
             backend.isCoronet = error == nil
+        } else if backend.key.purpose == .subscriber, backend.handshakeReplies == 1 {
+            // Any other error comes from a server that does not know the question.
+            if let error, error.hasPrefix("LOADING") { return close(backend, because: error) }
         } else if backend.greeting != nil, !backend.isIdentified {
             backend.isIdentified = true
             if let answer = try? Reply(reply), map.cluster.isStranger(greeting: answer) {
@@ -279,7 +282,7 @@ extension Router {
 
     private func match(_ reply: RawSpan, error: String?, from backend: Backend) {
         if backend.key.purpose == .hotKeys { return receiveHotKeyFrame(reply, error: error, from: backend) }
-        if backend.key.purpose == .subscriber, let owner = backend.owner, relay(reply, to: owner) { return }
+        if backend.key.purpose == .subscriber, let owner = backend.owner, relay(reply, from: backend, to: owner) { return }
         if backend.servesTracking, reply.byte(at: 0) == ReplyKind.push.rawValue {
             return receiveInvalidation(reply, from: backend)
         }
