@@ -192,7 +192,7 @@ private final class Failures {
 }
 
 @Suite struct FailoverLivenessTests {
-    @Test(.slow, arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 400) as ClosedRange<UInt64>)
+    @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 6 : 400) as ClosedRange<UInt64>)
     func everyShardWithACopyServesAgain(seed: UInt64) throws { try Failures(seed: seed).run() }
 
     /// Two primaries and their replicas are isolated. The links between those hosts return last.
@@ -221,8 +221,7 @@ private final class Failures {
 
     /// Seed 64 isolates a replica just after FAIL, and 89 leaves two replicas of which one is fuller.
     @Test(
-        .slow,
-        arguments: unsafe getenv("CORONET_LONG") == nil ? Array<UInt64>(1...14) + [64, 89] : Array(1...1000))
+        arguments: unsafe getenv("CORONET_LONG") == nil ? Array<UInt64>(1...4) + [64, 89] : Array(1...1000))
     func aWorkingPrimaryKeepsItsWritesAndEveryOutageEnds(seed: UInt64) throws {
         try ShardUnderWrites(seed: seed).run()
     }

@@ -1,21 +1,21 @@
 import Commands
-import TestSupport
+import Glibc
 import Testing
 
 @testable import Node
 
 /// The simulation on fixed seeds. `Tests/simulate` runs new ones.
 @Suite struct SimulationTests {
-    @Test(arguments: 0..<8) func theJudgeFindsNothing(part: UInt64) {
-        for seed in (1 + 20 * part...20 * (part + 1)).prefix(isTour ? 1 : 20) {
-            let scenario = Scenario(seed: seed)
-            for finding in Simulation.run(scenario) { Issue.record("\(scenario)\n\(finding)") }
-        }
+    /// The general seeds. The long tier has more.
+    private static let seeds: ClosedRange<UInt64> = 1...(unsafe getenv("CORONET_LONG") == nil ? 40 : 400)
+
+    @Test(arguments: seeds) func theJudgeFindsNothing(seed: UInt64) {
+        let scenario = Scenario(seed: seed)
+        for finding in Simulation.run(scenario) { Issue.record("\(scenario)\n\(finding)") }
     }
 
     /// Rare situations, which few seeds reach.
     @Test(
-        .slow,
         arguments: [
             (62_001_190, "a step catches up during a wave from before the clock was set back"),
             (210_004_293, "the clock is set back during CLIENT PAUSE"),
@@ -55,7 +55,6 @@ import Testing
     }
 
     @Test(
-        .slow,
         arguments: [
             (610_001_124, "waiting writes and a debt search a key group for the same rare keys"),
             (640_007_059, "a core stalls right after it has evicted the node's last key"),
@@ -71,14 +70,14 @@ import Testing
         for finding in Simulation.run(scenario) { Issue.record("\(situation)\n\(finding)") }
     }
 
-    @Test(.slow, arguments: [800_000_537, 800_000_565, 800_000_616] as [UInt64])
+    @Test(arguments: [800_000_537, 800_000_565, 800_000_616] as [UInt64])
     func writesDoNotWaitForWhatARecountFinds(seed: UInt64) {
         var scenario = Scenario(seed: seed)
         scenario.switches.formUnion([.keyGroup, .loweredLimits, .calm, .recounts])
         for finding in Simulation.run(scenario) { Issue.record("\(finding)") }
     }
 
-    @Test(.slow, arguments: [890_001_462, 910_001_761, 911_003_193] as [UInt64])
+    @Test(arguments: [890_001_462, 910_001_761, 911_003_193] as [UInt64])
     func aWatchSeesAWriteToAnExpiredKey(seed: UInt64) {
         var scenario = Scenario(seed: seed)
         if seed == 910_001_761 { scenario.switches.formUnion([.transactions, .earlyWatches, .clockSteps]) }
@@ -86,7 +85,6 @@ import Testing
     }
 
     @Test(
-        .slow,
         arguments: [
             (930_005_961, "a request arrives in pieces while an excess is evicted"),
             (940_003_008, "a pipeline fills a key group whose keys are still being counted"),
@@ -123,6 +121,6 @@ import Testing
         // They need several primaries, and have simulations of their own in NodeTests.
         case .regions, .migration: return
         }
-        #expect((1...160).contains { Scenario(seed: $0)[name] })
+        #expect(Self.seeds.contains { Scenario(seed: $0)[name] })
     }
 }
