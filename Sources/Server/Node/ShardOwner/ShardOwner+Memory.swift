@@ -41,6 +41,7 @@ extension ShardOwner {
         }
         guard !base.conditions.contains(.loading), !mode.keepsAllKeys else { return nil }
         guard memory.isCopying(at: base.instant) else { return .ahead }
+        noteSituation("a group is full just after a RESTORE", if: shard.isGroupStrained)
         // No core can tell that compression is done: another may not have had its turn yet.
         return compression.isInUse ? .onDemand : .atLimit
     }

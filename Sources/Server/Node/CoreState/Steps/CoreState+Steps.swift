@@ -203,6 +203,7 @@ extension CoreState {
             var terms = RelayBatch.Terms(
                 side: side, mayLeave: own.isUnobserved(base), cyclesMax: base.tuning.milliCycles)
             if relay.batch.hasJudgedResults(on: side) {
+                noteSituation("a relay on a full node must keep its keys", if: own.isOverMemory(base) && !relay.batch.mayLoseKeys(on: side))
                 // Between two members the batch's keys may be evicted too, since they may be all there are.
                 own.locks.setUnused(own.isOverMemory(base) && relay.batch.mayLoseKeys(on: side), part.place)
                 defer { own.locks.setUnused(false, part.place) }
