@@ -20,6 +20,7 @@ SIZES = {64: "64 B", 1024: "1 KiB"}
 LOADS = {(size, pipeline): f"{SIZES[size]}, {PIPELINES[pipeline]}" for size in SIZES for pipeline in PIPELINES}
 LOADED, SECURED, SECOND_CORE = "headline-latency", "headline-production", "headline-second-core"
 SCALING = "headline-scaling"
+DEFAULTS = "headline-defaults"
 # The cells of SCALING, and what readers call them.
 ARRANGEMENTS = {
     "one core": "One core",
@@ -281,6 +282,24 @@ def mixed(result: Result) -> str:
     return _by_server(rows, _titles(result))
 
 
+def defaults(result: Result) -> str:
+    """The ratio is that of the rounded rates, so that a reader's division gives the same result."""
+    if DEFAULTS not in result.measured_scenarios():
+        return "The published run has no samples of this load."
+    titles, cells = _titles(result), [cell["name"] for cell in result.scenarios[DEFAULTS]["cells"]]
+
+    def medians(cell: str, metric: str) -> list[float]:
+        return [_median(result, (DEFAULTS, cell, server), metric) for server in titles]
+
+    rows = []
+    for cell in cells:
+        own, *peers = rates = [round(rate, -2) for rate in medians(cell, "operationsPerSecond")]
+        rows.append([f"Requests/s, {cell}", *(f"{rate:,.0f}" for rate in rates), f"{own / max(peers):.2f}" if any(peers) else "-"])
+    for title, metric, form in [("p99 in µs", P99, ",.0f"), ("Preemptions per request", "clientPreemptionsPerOperation", ".3f")]:
+        rows += [[f"{title}, {cell}", *(format(each, form) for each in medians(cell, metric)), ""] for cell in cells]
+    return _table(["", *titles.values(), "Coronet / faster peer"], rows)
+
+
 def ratios(result: Result) -> str:
     rows = []
     for (size, pipeline), title in LOADS.items():
@@ -348,7 +367,7 @@ def chart(result: Result) -> str:
 #: Page -> the name of each marked part, and what writes it.
 PAGES = {
     "README.md": {"headline": headline},
-    "docs/performance.md": {"peaks": peaks, "ratios": ratios, "latency": latency, "mixed": mixed},
+    "docs/performance.md": {"peaks": peaks, "ratios": ratios, "latency": latency, "mixed": mixed, "defaults": defaults},
     "perf/docs/capacity.md": {"inputs": inputs, "bound": bound, "example": example},
     "perf/docs/results.md": {"figures": lambda result: f"Measured: {_title(result)}.\n\n{table.whole(result, has_targets=False)}"},
 }

@@ -48,6 +48,8 @@ COLUMNS = {
                  ("evicted", "evictedKeys", "count")],
     "scaling": [("op/s", "operationsPerSecond", "count"), ("µs/op", "cpuMicrosPerOperation", "short"),
                 ("generator's CPU µs/op", "generatorMicrosPerOperation", "short"), ("hops/op", "hopsPerOperation", "short")],
+    "defaults": [("op/s", "operationsPerSecond", "count"), ("p99 µs", "latencyMicrosP99", "short"),
+                 ("client's preemptions/op", "clientPreemptionsPerOperation", "exact"), ("µs/op", "cpuMicrosPerOperation", "short")],
     "waste": [("used", "usedBytes", "bytes"), ("resident", "residentBytes", "bytes"), ("resident / used", "residentPerUsed", "exact")],
 }
 COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation", "short"), ("evicted", "evictedKeys", "count"),

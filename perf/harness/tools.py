@@ -66,6 +66,12 @@ def cpu_seconds(server: Contender, requests: int, keys: int, *words: str) -> flo
     return server.cpu_seconds() - before
 
 
+def with_csv(server: Contender, load: Load, requests: int) -> list[str]:
+    """The command line of a redis-benchmark that prints its own rate and percentiles as CSV."""
+    line, _ = _redis_benchmark(server, load, requests)
+    return [*line, "--csv"]
+
+
 def _redis_benchmark(server: Contender, load: Load, operations: int) -> tuple[list[str], int]:
     flags = {"h": server.address[0], "p": server.port, "t": load.mix.lower(), "n": operations, "c": load.connections}
     flags |= {"P": load.pipeline, "r": load.keys, "d": load.value_size}
