@@ -11,7 +11,7 @@ JOBS = Path(__file__).parent / "job_queues"
 
 def run_jobs(node, folder, worker, client):
     """The words that the client prints while the worker runs."""
-    environment = {**os.environ, "REDIS_URL": f"redis://127.0.0.1:{node.port}/0", "PYTHONDONTWRITEBYTECODE": "1"}
+    environment = {**os.environ, "REDIS_URL": f"redis://127.0.0.1:{node.port}/0"}
     log = folder / "worker.log"
     with log.open("w") as output, subprocess.Popen(worker, cwd=JOBS, env=environment, stdout=output, stderr=output) as process:
         try:

@@ -72,7 +72,7 @@ def check(application, server, folder):
     require(application.command[0])
     if application.probe and subprocess.run(application.probe, capture_output=True, timeout=60).returncode:
         pytest.skip("its library is not installed: run tuning/setup long")
-    settings = {"REDIS_URL": f"redis://127.0.0.1:{server.port}/0", "PYTHONDONTWRITEBYTECODE": "1", "NODE_PATH": "/usr/share/nodejs"}
+    settings = {"REDIS_URL": f"redis://127.0.0.1:{server.port}/0", "NODE_PATH": "/usr/share/nodejs"}
     options = {"cwd": HERE / application.folder, "env": {**os.environ, **settings, **application.environment}}
     log = folder / "worker.log"
     with contextlib.ExitStack() as stack:

@@ -8,6 +8,7 @@ from pathlib import Path
 import redis
 
 from . import settings
+from .resp import Connection, ErrorReply, parse
 from .server import Server
 from .waiting import wait_for
 
@@ -38,10 +39,19 @@ def kill(server):
 def contents(connection) -> dict:
     """Every key of every database with its value and expiry."""
     found = {}
-    for database in range(16):
-        view = redis.Redis(port=connection.connection_pool.connection_kwargs["port"], db=database)
-        for key in view.scan_iter(count=1000):
-            found[(database, key)] = (view.get(key), view.pexpiretime(key))
+    with Connection(("127.0.0.1", connection.connection_pool.connection_kwargs["port"])) as view:
+        def run(*commands):
+            replies = [parse(reply) for reply in view.pipeline(commands)]
+            assert not any(isinstance(reply, ErrorReply) for reply in replies), replies[:10]
+            return replies
+
+        for database in range(16):
+            run(("SELECT", database))
+            cursor = None
+            while cursor != b"0":
+                [(cursor, keys)] = run(("SCAN", cursor or 0, "COUNT", 1000))
+                values, deadlines = (run(*((name, key) for key in keys)) for name in ("GET", "PEXPIRETIME"))
+                found.update({(database, key): pair for key, pair in zip(keys, zip(values, deadlines))})
     return found
 
 

@@ -1,6 +1,7 @@
 """A folder that plays a machine: the parts of /proc and /sys that `tuning/tune` and `tuning/cpu-layout` read, and a
 stand-in for ethtool that keeps a card's settings in a file."""
 
+import compileall
 import hashlib
 import json
 import os
@@ -18,6 +19,8 @@ LOG = "usr/sbin/ethtool.json.log"
 
 # For tests that ask its parts instead of running it.
 sys.path.insert(0, str(ROOT / "tuning"))
+# The tools write no bytecode, but use what they find.
+compileall.compile_dir(ROOT / "tuning/tuner", quiet=2)
 
 
 def knobs() -> list:

@@ -3,13 +3,12 @@
 import json
 import re
 import shlex
-import sys
 from dataclasses import dataclass
 from fnmatch import fnmatch
 from pathlib import Path
 
 from .fake_machine import CPU_LAYOUT, FakeMachine
-from .model_nic import ModelNIC, permanent_address
+from .model_nic import ModelNIC, ethtool_script, permanent_address
 
 UNIT = "etc/systemd/system/coronet-tune.service"
 DEFAULT_LINK = "[Match]\nOriginalName=*\n\n[Link]\nNamePolicy=keep kernel slot path\nMACAddressPolicy=persistent\n"
@@ -55,8 +54,7 @@ class ModelHost(FakeMachine):
         firsts = range(0, self.cores, server.cores_per_node)
         super().__init__(root, nodes=[threads[first:first + server.cores_per_node] for first in firsts])
         self.settled()
-        self.program("ethtool", f"#!{sys.executable} -BES\nimport sys\nsys.path.insert(0, {str(Path(__file__).parent)!r})\n"
-                                f"import model_nic\nmodel_nic.ethtool({str(root)!r}, *sys.argv[1:])\n")
+        self.program("ethtool", ethtool_script(root))
         self.file("sys/devices/system/node/has_memory", listed(set(range(server.nodes)) - set(server.without_memory)))
         self.names = [f"ens1f{index}" for index in range(len(server.ports))]
         self.options = ["--siblings", server.siblings, *(["--nic", server.stack[-1]] if server.stack else [])]

@@ -1,10 +1,11 @@
-"""NIC drivers as models: what each shows in /sys and /proc, and how it answers ethtool. A model host runs `ethtool` below as its program.
+"""NIC drivers as models: what each shows in /sys and /proc, and how it answers ethtool. A model host has `ethtool_script` as that program.
 
 Interrupt names and RSS limits follow Linux's drivers and Seastar's perftune.py; queue and ring sizes are typical values. Every link
 reset is the worst case: the driver forgets all interrupt affinities and steering masks.
 """
 
 import json
+import shlex
 import shutil
 import sys
 from pathlib import Path
@@ -46,6 +47,7 @@ class ModelNIC:
                  "address": permanent_address(name)}
         _put(root / "model" / f"{name}.json", json.dumps(state))
         nic = cls(root, name)
+        nic.update()
         nic.reset_link()
         return nic
 
@@ -74,7 +76,7 @@ class ModelNIC:
         _put(self.root / "model" / f"{self.name}.interrupts", "\n".join(lines))
         _put(self.root / "proc/interrupts", "".join(path.read_text() for path in sorted(self.root.glob("model/*.interrupts"))))
 
-    def show(self, option: str) -> str:
+    def answers(self) -> dict[str, str]:
         state, ring = self.state, self.driver["ring"][1]
         rows = [f"{row:5}: " + "".join(f"{entry % len(self.rss_queues):6}" for entry in range(row, row + 8)) for row in range(0, 128, 8)]
         return {
@@ -84,12 +86,14 @@ class ModelNIC:
             "-k": f"generic-receive-offload: {state['gro']}\nlarge-receive-offload: {state['lro']}",
             "-P": f"Permanent address: {state['address']}",
             "-x": "\n".join([f"RX flow hash indirection table for {self.name}:", *rows, "RSS hash key:", "12:34:56:78"]),
-        }[option]
+        }
 
     def update(self, **state):
         """`refuses` has ethtool's complaint for each setting that the driver does not change."""
         self.state |= state
         _put(self.file, json.dumps(self.state))
+        for option, answer in self.answers().items():
+            _put(self.root / "model" / f"{self.name}{option}", answer)
 
     def change(self, name: str, value: str):
         if name == "combined" and self.state["driver"] == "ice" and any(self.folder.glob("device/infiniband/*")):
@@ -107,14 +111,16 @@ def permanent_address(name: str) -> str:
     return f"02:00:00:00:00:1{name[-1]}"
 
 
-def ethtool(root: str, option: str, name: str, *words: str):
-    nic = ModelNIC(Path(root), name)
-    if words:
-        nic.change(*words)
-    else:
-        print(nic.show(option))
+def ethtool_script(root: Path) -> str:
+    """Queries are many, so they are answered from files. Only a change starts Python."""
+    change = shlex.join([sys.executable, "-IS", __file__, str(root)])
+    return f'#!/bin/sh\n[ "$#" -gt 2 ] || exec /bin/cat {shlex.quote(str(root))}/model/"$2$1"\nshift\nexec {change} "$@"\n'
 
 
 def _put(path: Path, text: str):
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(f"{text}\n")
+
+
+if __name__ == "__main__":
+    ModelNIC(Path(sys.argv[1]), sys.argv[2]).change(*sys.argv[3:])

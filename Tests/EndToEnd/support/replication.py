@@ -1,6 +1,7 @@
 """What the replication tests share: waiting for a copy, a mixed write load, a link that can be cut, a scripted primary."""
 
 import contextlib
+import hashlib
 import random
 import select
 import socket
@@ -83,10 +84,12 @@ def syncs(server):
 
 
 def fill(server, count, size=100, prefix="key"):
-    chance = random.Random(count)
+    def noise(number):
+        return hashlib.shake_128(b"%d %d" % (count, number)).digest(size)
+
     with server.connect(timeout=60) as connection:
         for first in range(0, count, 200):
-            connection.pipeline([("SET", f"{prefix}:{n}", chance.randbytes(size)) for n in range(first, min(count, first + 200))])
+            connection.pipeline([("SET", f"{prefix}:{n}", noise(n)) for n in range(first, min(count, first + 200))])
 
 
 def mixed_writes(chance, count):

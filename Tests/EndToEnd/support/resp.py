@@ -11,6 +11,7 @@ import time
 CRLF = b"\r\n"
 _AGGREGATES = frozenset(b"*%~>|")
 _BULKS = frozenset(b"$=!")
+_BULK_HEADERS = [b"$%d" % length for length in range(2048)]
 _BIND_ADDRESS_NO_PORT = 24  # linux/in.h; Python has no name for it
 
 
@@ -32,28 +33,41 @@ class ErrorReply(str):
 
 def encode(*arguments) -> bytes:
     """One request in multibulk form. Text is sent as UTF-8, numbers in decimal."""
-    parts = [b"*%d\r\n" % len(arguments)]
+    lines = [b"*%d" % len(arguments)]
     for argument in arguments:
-        if not isinstance(argument, (bytes, bytearray)):
+        kind = type(argument)
+        if kind is str:
+            argument = argument.encode()
+        elif kind is not bytes and not isinstance(argument, (bytes, bytearray)):
             argument = str(argument).encode()
-        parts.append(b"$%d\r\n%b\r\n" % (len(argument), argument))
-    return b"".join(parts)
+        length = len(argument)
+        lines.append(_BULK_HEADERS[length] if length < len(_BULK_HEADERS) else b"$%d" % length)
+        lines.append(argument)
+    lines.append(b"")
+    return CRLF.join(lines)
 
 
 def reply_end(data: bytes, start: int = 0) -> int:
     """The index just past the reply that begins at `start`. Raises Incomplete when it is not all there."""
-    outstanding = 1
-    position = start
+    position, outstanding = _skip(data, start, 1)
+    if outstanding:
+        raise Incomplete
+    return position
+
+
+def _skip(data: bytes, position: int, outstanding: int) -> tuple:
+    """Skips up to `outstanding` values. Returns the position and the count to go on with when more bytes have come."""
     while outstanding:
         line = data.find(CRLF, position)
         if line < 0:
-            raise Incomplete
+            break
         kind = data[position]
         if kind in _BULKS:
             length = int(data[position + 1 : line])
-            position = line + 2 if length < 0 else line + 4 + length
-            if position > len(data):
-                raise Incomplete
+            end = line + 2 if length < 0 else line + 4 + length
+            if end > len(data):
+                break
+            position = end
         elif kind in _AGGREGATES:
             count = int(data[position + 1 : line])
             if kind == 0x25:  # a map holds two replies for each of its entries
@@ -65,7 +79,7 @@ def reply_end(data: bytes, start: int = 0) -> int:
         else:
             position = line + 2
         outstanding -= 1
-    return position
+    return position, outstanding
 
 
 def split(data: bytes) -> list:
@@ -184,17 +198,16 @@ class Connection:
 
     def read(self) -> bytes:
         """The next reply, byte for byte."""
-        deadline = time.monotonic() + self.timeout
-        while True:
-            try:
-                end = reply_end(self.buffer)
-            except Incomplete:
+        end, outstanding = _skip(self.buffer, 0, 1)
+        if outstanding:
+            deadline = time.monotonic() + self.timeout
+            while outstanding:
                 # What has arrived is taken even after the deadline: the test may have been the slow one.
                 self._receive(deadline, least_seconds=0.001)
-                continue
-            reply = bytes(self.buffer[:end])
-            del self.buffer[:end]
-            return reply
+                end, outstanding = _skip(self.buffer, end, outstanding)
+        reply = bytes(self.buffer[:end])
+        del self.buffer[:end]
+        return reply
 
     def read_many(self, count: int) -> list:
         return [self.read() for _ in range(count)]

@@ -1,16 +1,13 @@
 """Which core of a node a key lives on."""
 
+import binascii
+
 SLOTS = 16384
 
 
 def crc16(data: bytes) -> int:
     """CRC-16/XMODEM, as Redis Cluster's specification has it."""
-    crc = 0
-    for byte in data:
-        crc ^= byte << 8
-        for _ in range(8):
-            crc = (crc << 1 ^ 0x1021 if crc & 0x8000 else crc << 1) & 0xFFFF
-    return crc
+    return binascii.crc_hqx(data, 0)
 
 
 def slot(key: bytes) -> int:

@@ -97,12 +97,19 @@ def check_rdb(path):
     assert "RDB looks OK" in run.stdout, run.stdout
 
 
+def _crc64_of_byte(value: int) -> int:
+    for _ in range(8):
+        value = value >> 1 ^ (0x95AC9329AC4BC9B5 if value & 1 else 0)
+    return value
+
+
+_CRC64_TABLE = [_crc64_of_byte(byte) for byte in range(256)]
+
+
 def crc64(data: bytes) -> int:
     value = 0
     for byte in data:
-        value ^= byte
-        for _ in range(8):
-            value = value >> 1 ^ (0x95AC9329AC4BC9B5 if value & 1 else 0)
+        value = _CRC64_TABLE[value & 0xFF ^ byte] ^ value >> 8
     return value
 
 

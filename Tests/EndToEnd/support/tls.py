@@ -82,12 +82,17 @@ def stranger() -> Identity:
     return Identity(issued.cert, issued.key, authority().cert)
 
 
+@functools.cache
+def _default_context() -> ssl.SSLContext:
+    return identity().context()
+
+
 class TLSConnection(Connection):
     def __init__(
         self, address: tuple[str, int], context: ssl.SSLContext | None = None, session: ssl.SSLSession | None = None, timeout: float = 30
     ) -> None:
         super().__init__(address, timeout=timeout)
-        self.socket = (context or identity().context()).wrap_socket(self.socket, server_hostname=address[0], session=session)
+        self.socket = (context or _default_context()).wrap_socket(self.socket, server_hostname=address[0], session=session)
 
 
 class TLSOnly(Server):

@@ -1,13 +1,20 @@
-"""`tune` and `cpu-layout` on the table of model servers: follow all of their advice, and ask again."""
+"""`tune` and `cpu-layout` on the table of model servers: follow all of their advice, ask again, and ask `coronet doctor`."""
+
+import json
+import os
+import re
+import subprocess
 
 import pytest
 
+from support import settings
 from support.fake_machine import CPU_LAYOUT, FakeMachine
 from support.model_hosts import SERVERS, UNIT, ModelHost, numbers
 from support.model_nic import DRIVERS
 from support.waiting import wait_for
 
 ONE_OF_EACH_DRIVER = {server.driver: server for server in SERVERS.values()}
+CHECKS = ("memory limit", "overcommit", "swap", "huge pages", "NUMA balancing", "CPUs", "CPU governor", "accept queue", "NIC queues")
 
 
 def assert_interrupts_are_placed(host: ModelHost, layout: dict):
@@ -22,9 +29,33 @@ def roles(layout: dict) -> list:
     return [layout[role] for role in ("shards", "interrupts", "system")]
 
 
+def findings(host: ModelHost, configuration: str) -> dict:
+    """Runs `doctor` in a mount namespace of its own, where the model's /sys and /proc hide this machine's."""
+    if os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"], capture_output=True).returncode:
+        pytest.skip("no mount namespace can be made here")
+    process = str(os.getpid())
+    mounts = {"sys": "/sys", "proc/sys": "/proc/sys", "proc/meminfo": "/proc/meminfo", "proc/self/status": f"/proc/{process}/status"}
+    script = "".join(f'mount --bind "$0/{source}" {target} && ' for source, target in mounts.items()) + 'exec "$@"'
+    command = [settings.CORONET, "doctor", host.file("coronet.conf", configuration), "--json", "--process", process]
+    result = subprocess.run(["unshare", "--mount", "sh", "-c", script, host.root, *command], capture_output=True, text=True, timeout=60)
+    assert result.stdout.startswith("{"), result.stdout + result.stderr
+    return {finding["check"]: finding for finding in json.loads(result.stdout)["findings"]}
+
+
+def assert_doctor_is_content(host: ModelHost, configuration: str):
+    # The kernel marks the value in force, which a plain file does not.
+    pages = "sys/kernel/mm/transparent_hugepage/enabled"
+    host.file(pages, f"[{host.text(pages)}]")
+    advised = re.search(r"--maxmemory (\w+)", findings(host, configuration)["memory limit"]["remedy"])[1]
+    found = findings(host, f"{configuration}maxmemory {advised}\n")
+    assert [found[check] for check in CHECKS if found[check]["state"] != "ok"] == []
+    assert advised == f"{48 << 10}mb"
+
+
 @pytest.mark.parametrize("name", SERVERS)
 def test_advice_that_is_followed_holds_before_and_after_a_reboot(tmp_path, name):
     host = ModelHost(tmp_path, SERVERS[name])
+    host.file("proc/meminfo", f"MemTotal: {64 << 20} kB\nSwapTotal: {1 << 20} kB")
     layout = host.layout()
     configuration = host.follow_advice()
     assert f"connection-steering {host.server.steering}\n" in configuration
@@ -40,6 +71,7 @@ def test_advice_that_is_followed_holds_before_and_after_a_reboot(tmp_path, name)
     assert host.configuration() == configuration
     assert host.cores_without_connections(configuration) == set()
     assert all(host.text(f"sys/class/net/{name}/queues/rx-0/rps_cpus") == "0" for name in ("eno1", *host.server.stack))
+    assert_doctor_is_content(host, configuration)
 
 
 @pytest.mark.parametrize("name", [name for name, server in SERVERS.items() if server.steering != "no"])
