@@ -1,6 +1,7 @@
 """Fixtures: the server under test on one and two cores, and the servers that it is compared with."""
 
 import contextlib
+import gc
 import os
 import sys
 
@@ -13,6 +14,7 @@ from support.cluster import Cluster  # noqa: E402
 from support.futures import raising_unread_errors  # noqa: E402
 from support.pausing import pausing  # noqa: E402
 from support.server import Server, directories  # noqa: E402
+from support.thinning import thin  # noqa: E402
 from support.timed import reads_timed  # noqa: E402
 
 
@@ -25,12 +27,20 @@ def pytest_collection_modifyitems(items):
     """Without a server there is nothing to say: fail with the reason instead of a hundred stack traces."""
     if not os.path.exists(settings.CORONET):
         pytest.exit(f"{settings.CORONET} does not exist: build it or set CORONET", returncode=2)
+    # Under ThreadSanitizer only quick tests run, and each combination may have a race of its own.
+    if not settings.SANITIZED:
+        thin(items)
     for item in items:
         if settings.FULL or settings.PAUSES or item.get_closest_marker("long"):
             # Appended, so that a test's own time-out takes precedence.
             item.add_marker(pytest.mark.timeout(1800))
         if settings.FULL and reads_timed(item.function):
             item.add_marker(pytest.mark.timed)
+
+
+def pytest_collection_finish():
+    """Keeps the garbage collector from walking thousands of collected tests again and again."""
+    gc.freeze()
 
 
 @pytest.hookimpl(wrapper=True)

@@ -70,6 +70,7 @@ def test_the_framework_checks_pass(launch):
     assert process.returncode == 0, output
 
 
+@pytest.mark.each_value_once("node-rails")
 def test_200_requests_of_two_processes_make_one_query(cache, launch):
     servers, key = cache[0], "herd:" + fresh_keys(1)[0]
     busy = servers.count("lease_busy_replies")
@@ -83,7 +84,7 @@ def test_200_requests_of_two_processes_make_one_query(cache, launch):
 
 def check_python(django, script, *arguments):
     """Runs a file of checks on the installed package."""
-    words = [sys.executable, "-B", CLIENTS / script, *map(str, arguments)]
+    words = [sys.executable, CLIENTS / script, *map(str, arguments)]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join([django[1]["PYTHONPATH"], str(Path(__file__).parents[1])])}
     done = subprocess.run(words, env=environment, capture_output=True, text=True, timeout=1500 if settings.LONG else 150)
     assert done.returncode == 0, done.stderr
@@ -114,6 +115,7 @@ def test_options_mean_what_they_do_in_djangos_backend(start, django, tmp_path_fa
     check_python(django, "django_options.py", f"redis://127.0.0.1:{start({'unixsocket': str(path)}).port}", path)
 
 
+@pytest.mark.each_value_once("gevent-*", "asgi-direct")
 @pytest.mark.parametrize("start_up", ["direct", "fork"])
 @pytest.mark.parametrize("host", ["wsgi", "threads", "asgi", "gevent"])
 def test_the_applications_code_runs_as_under_djangos_backend(node1, django, tmp_path, host, start_up):

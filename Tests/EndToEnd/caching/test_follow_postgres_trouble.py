@@ -59,6 +59,7 @@ SCHEMAS = {
 }
 
 
+@pytest.mark.each_value_once("debian-*", "18-stored*", "18-virtual*")
 @pytest.mark.parametrize("name", SCHEMAS)
 def test_the_application_can_write_after_each_piece_of_advice(postgres, node1, name):
     schema, outcome = SCHEMAS[name]

@@ -58,6 +58,7 @@ def test_redis_benchmark_reaches_every_primary(created, port):
     assert all(node.run("DBSIZE") > 0 for node in created.nodes[:3])
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("program, script", [("php", "client.php"), ("ruby", "client.rb"), ("node", "client.js")])
 def test_debian_client(created, port, program, script):
     assert json.loads(run(program, CLIENTS / script, port, program)) == {"values": VALUES, "transaction": [1, 2]}

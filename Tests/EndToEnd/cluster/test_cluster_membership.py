@@ -8,6 +8,7 @@ from support.slots import slot
 LIBRARY = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("directive, refusal", [("sync-replicas", "REPLTIMEOUT"), ("min-replicas-to-write", "NOREPLICAS")])
 @pytest.mark.parametrize("replica_first", [False, True])
 def test_a_primary_is_added_where_writes_need_a_replica(cluster, directive, refusal, replica_first):

@@ -94,6 +94,7 @@ EVENTS = {
 }
 
 
+@pytest.mark.each_value_once("target-primary killed", "redis source-slots moved", "coronet source-planned failover")
 @pytest.mark.parametrize("event", EVENTS)
 @pytest.mark.parametrize("side", ["redis source", "coronet source", "target"])
 def test_it_follows_through(cluster, side, event):

@@ -35,6 +35,7 @@ def refusals(target):
     return target.info("errorstats").get("errorstat_OOM")
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lfu"])
 @pytest.mark.parametrize("stage", ["snapshot", "stream", "scan"])
 def test_a_key_that_is_refused_by_chance_is_written_again(start, stage, policy):

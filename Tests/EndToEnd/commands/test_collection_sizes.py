@@ -58,6 +58,7 @@ def test_set_operations(both, tags, style):
         both(("SRANDMEMBER", keys[0], 9999), ("SPOP", keys[1], 9999), ("EXISTS", keys[1]))
 
 
+@pytest.mark.each_value_once("2cores-mixed-two cores")
 @TAGS
 @pytest.mark.parametrize("style", ["words", "mixed"])
 def test_sorted_set_operations(both, tags, style):

@@ -91,6 +91,7 @@ def test_only_administrators_get_a_place_by_logging_in(start, cores, held):
         assert len(pausing.ask("CLIENT", "LIST").splitlines()) == LIMIT + 1
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("words", [(), ("PING",), ("INFO", "server"), ("REPLCONF", "listening-port", 1), ("PSYNC", "?", "x")], ids=str)
 def test_nobody_can_sit_on_the_reserve(start, cores, held, words):
     server = start({"maxclients": LIMIT, "repl-diskless-sync-delay": 0}, cores=cores)

@@ -98,6 +98,7 @@ def _assert_shared_connection_stays(server, command):
     assert [reply[:100] for reply in replies[2:]] == [TOO_LARGE, b":1\r\n", b":1\r\n"], command
 
 
+@pytest.mark.each_value_once("2cores-*")
 @pytest.mark.parametrize("group", LONG_REPLIES)
 def test_every_long_reply_stops_at_the_limit(start, cores, group):
     server = start([LIMIT, SMALL_PAGES], cores=cores)

@@ -108,12 +108,14 @@ def store(node, values):
             assert client.ask("SET", key, value) == b"OK"
 
 
+@pytest.mark.each_value_once("mget-2cores", "text-2cores", "gets_in_transaction*-2cores", "gets-2cores-one-owner")
 @pytest.mark.parametrize("layout", LAYOUTS)
 @pytest.mark.parametrize("read", [read for read in READS if read is not mget_resp3])
 def test_readers_of_a_cache_that_is_two_thirds_full_evict_nothing(start, read, layout):
     node = node_with(start, layout, **{"maxmemory": LIMIT, "maxmemory-policy": "allkeys-lru"})
     dice = random.Random(settings.seed())
-    chunks = {key: dice.randbytes(MIB) for key in keys_of(layout, CHUNKS)}
+    noise = dice.randbytes(MIB + CHUNKS)
+    chunks = {key: noise[first:first + MIB] for first, key in enumerate(keys_of(layout, CHUNKS))}
     index = {key + b":index": key for key in chunks}
     store(node, chunks | index)
     assert node.info("stats")["evicted_keys"] == "0"
@@ -163,6 +165,7 @@ def check_mixed_batches(node, layout, read, connect):
     wait_for(lambda: node.info("coronet")["shard_bytes_lent"] == "0", "values are still lent")
 
 
+@pytest.mark.each_value_once("*-2cores")
 @pytest.mark.parametrize("layout", LAYOUTS)
 @pytest.mark.parametrize("read", READS)
 def test_large_values_among_small_ones_and_misses(start, read, layout):

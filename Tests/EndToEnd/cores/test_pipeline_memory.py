@@ -30,6 +30,7 @@ def node_with(start, cores, **directives):
     return start({"connection-migration": "no", **directives}, cores=cores)
 
 
+@pytest.mark.each_value_once("2cores-noeviction-*", "2cores-allkeys-lru-plain")
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
 def test_a_pipeline_of_small_requests_for_large_values_stays_near_the_limit(start, cores, policy, form):
@@ -79,6 +80,9 @@ def test_pipelined_transactions_across_cores_stay_near_the_limit(start, growth):
 LIMITS = {"maxmemory": {"maxmemory": LIMIT // 2}, "key group": {"key-group": f"all {{ max {LIMIT // 2}"}}
 
 
+@pytest.mark.each_value_once(
+    "2cores-SETBIT-plain-*", "2cores-COPY-plain-maxmemory", "2cores-BITOP-plain-key group",
+    "2cores-SETBIT-script-key group", "2cores-SETBIT-transaction-maxmemory")
 @pytest.mark.parametrize("limit", LIMITS)
 @pytest.mark.parametrize("growth, form", [*((growth, "plain") for growth in GROWTHS), *(("SETBIT", form) for form in list(FORMS)[1:])])
 def test_a_cache_that_is_full_of_small_values_evicts_for_what_a_pipeline_stores(start, cores, limit, growth, form):

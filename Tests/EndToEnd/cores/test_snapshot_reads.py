@@ -65,6 +65,7 @@ def numbers(reply):
     return tuple(number for part in reply for number in numbers(part)) if isinstance(reply, list) else (int(reply),)
 
 
+@pytest.mark.each_value_once("2cores-*")
 @pytest.mark.parametrize("read", COUNTER_READS)
 def test_no_two_reads_of_counters_contradict_each_other(clients, read):
     dice, states = random.Random(settings.seed()), set()

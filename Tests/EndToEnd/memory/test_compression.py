@@ -213,6 +213,7 @@ def test_data_that_fitted_fits_on_a_replica_and_after_a_restart(start, full, cor
         assert_holds(redis, values)
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("source", ["snapshot", "AOF", "primary"])
 @pytest.mark.parametrize("cores, count, size", [(1, 4000, 2000), (2, 4000, 2000), (1, 400, 30_000), (2, 400, 30_000)])
 def test_a_fast_load_stays_under_a_small_limit(start, source, cores, count, size):

@@ -39,6 +39,7 @@ def _write(connection, numbers, size: int = 1000, *options) -> list:
     return refused
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", ALLKEYS)
 def test_writes_go_on_at_the_limit(start, cores, policy):
     """Four times what fits: no write is refused, the limit holds, and INFO says what has gone."""
@@ -59,6 +60,7 @@ def test_writes_go_on_at_the_limit(start, cores, policy):
         assert server.info("stats")["evicted_keys"] == "0"
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", VOLATILE)
 def test_only_keys_that_expire_go(start, cores, policy):
     server = start(cores=cores)
@@ -109,6 +111,7 @@ def test_a_scan_does_not_flush_the_hot_set(start):
         assert kept > 4_800, f"{kept} of 5000 hot keys"
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", ["allkeys-lfu", "allkeys-s3fifo"])
 def test_a_restart_keeps_the_hot_set(start, cores, policy):
     """What was read often while a node filled is still worth more than a scan, after a restart too."""

@@ -1,6 +1,5 @@
 """One rule for every limit and every writer: what fitted on one node fits on an equal one, and what can never fit costs no key."""
 
-import itertools
 import os
 
 import pytest
@@ -81,15 +80,16 @@ def restore(start, source, directives, _):
     return target
 
 
-WAYS = [restart, replay, full_sync, stream, restore, "slot move", failover]
-KINDS = list(itertools.product(["maxmemory", "group"], ["yes", "no"], ["allkeys-lru", "noeviction"], [1, 2, 8]))
-# In the quick tier each way meets each limit with compression, and each value of the other columns.
-TABLE = [
-    pytest.param(way, *kind, marks=[] if place in (number % 3, 15 + (number + 1) % 3 - 3 * (number % 2)) else pytest.mark.long)
-    for number, way in enumerate(WAYS) for place, kind in enumerate(KINDS)]
-
-
-@pytest.mark.parametrize("way, limit, compression, policy, count", TABLE, ids=lambda value: getattr(value, "__name__", None))
+# In the quick tier each way meets compression, which has to keep up with it.
+@pytest.mark.each_value_once(
+    "restart-group-yes-noeviction-2", "replay-group-yes-allkeys-lru-8", "full_sync-group-yes-noeviction-1",
+    "stream-group-yes-allkeys-lru-2", "restore-maxmemory-yes-allkeys-lru-2", "slot move-maxmemory-yes-allkeys-lru-1",
+    "failover-group-yes-allkeys-lru-1")
+@pytest.mark.parametrize("count", [1, 2, 8])
+@pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
+@pytest.mark.parametrize("compression", ["yes", "no"])
+@pytest.mark.parametrize("limit", ["maxmemory", "group"])
+@pytest.mark.parametrize("way", [restart, replay, full_sync, stream, restore, "slot move", failover])
 def test_what_fitted_fits_however_it_arrives(start, cluster, folder, way, limit, compression, policy, count):
     directives = with_cores(count, **{
         "value-compression": compression, "maxmemory-policy": policy, "key-group": "orders order:", "repl-diskless-sync-delay": 0})
@@ -209,6 +209,7 @@ def test_a_node_whose_groups_pay_for_their_writes_is_not_reported_full(start):
     assert "condition_memory_full" not in node.info("health")
 
 
+@pytest.mark.each_value_once("3145728-[12]")
 @pytest.mark.parametrize("count", [1, 2, 8])
 @pytest.mark.parametrize("size", [100_000, 3 * MB])
 def test_a_large_write_waits_for_compression_as_a_small_one_does(start, count, size):

@@ -32,6 +32,7 @@ def let_a_second_pass(connection):
     wait_for(lambda: connection.ask("TIME")[0] != began)
 
 
+@pytest.mark.each_value_once
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lrm", "allkeys-lfu", "allkeys-s3fifo", "volatile-lru", "volatile-ttl"])
 def test_an_idle_core_makes_room_for_a_busy_one(start, policy, count):
@@ -82,6 +83,7 @@ def assert_unharmed(server):
     assert ask(server, "EXISTS", "huge", *range(8000)) == 8000
 
 
+@pytest.mark.each_value_once("2cores-*")
 @pytest.mark.parametrize("way", TOO_LARGE)
 def test_a_value_that_can_never_fit_is_refused(start, cores, way):
     commands, refusing = TOO_LARGE[way]

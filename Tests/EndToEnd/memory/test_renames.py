@@ -34,6 +34,7 @@ def leave_room(node, room, is_group):
     return most
 
 
+@pytest.mark.each_value_once("group-pipeline-2", "group-transaction-2", "node-long transaction-2", "group-script-8")
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("form", RENAMES)
 @pytest.mark.parametrize("is_group", [False, True], ids=["node", "group"])
@@ -55,6 +56,7 @@ def test_renaming_under_a_limit_evicts_nothing(start, is_group, form, count):
     wait_for(lambda: groups(node)["pages"]["bytes"] <= most)
 
 
+@pytest.mark.each_value_once("node-RENAME-transaction-2", "group-RENAME-script-2", "node-RPOPLPUSH-script-8")
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("name, form", [("RENAME", "transaction"), ("RENAME", "script"), ("RPOPLPUSH", "script")])
 @pytest.mark.parametrize("is_group", [False, True], ids=["node", "group"])

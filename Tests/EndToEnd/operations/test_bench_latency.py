@@ -72,6 +72,7 @@ def assert_the_stall_counts(report):
     assert outside["latencyMicros"]["max"] / 1e6 > longest - outside["leftOutShare"] * report["elapsedSeconds"] - 0.1
 
 
+@pytest.mark.each_value_once("*-real-time coronet")
 @needs_probe
 @pytest.mark.parametrize("server_kind", ["coronet", "real-time coronet", "redis"])
 @pytest.mark.parametrize("stall", [("DEBUG", "SLEEP", STALL_SECONDS), ("EVAL", BUSY_SCRIPT, 0, STALL_SECONDS)], ids=["sleep", "script"])

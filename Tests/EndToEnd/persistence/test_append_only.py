@@ -23,6 +23,7 @@ from support.waiting import wait_for
 ROUNDS = settings.by_tier(4, 50)
 
 
+@pytest.mark.each_value_once("2-always", "2-everysec")
 @pytest.mark.parametrize("policy", ["always", "everysec", "no"])
 @pytest.mark.parametrize("cores", [1, 2])
 def test_killed_at_any_moment_nothing_acknowledged_is_lost(policy, cores, folder):

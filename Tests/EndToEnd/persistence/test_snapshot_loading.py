@@ -71,6 +71,7 @@ def test_a_reload_beside_calls_over_several_shards(is_whole):
         server.kill() if not is_whole else server.stop()
 
 
+@pytest.mark.each_value_once
 @CORES
 @pytest.mark.parametrize("other", [("SAVE",), ("DEBUG", "RELOAD")])
 def test_no_snapshot_is_taken_of_what_a_reload_has_half_loaded(cores, other):
@@ -129,6 +130,7 @@ def test_a_file_without_permission_names_the_permission(tmp_path):
     assert "permission denied for the user that runs this node" in text and f"Let that user read {file}" in text
 
 
+@pytest.mark.each_value_once
 @CORES
 @pytest.mark.parametrize("damage", ["cut", "flip", "sum", "tail", "type"])
 def test_a_damaged_file_is_refused_and_can_be_repaired(cores, damage):

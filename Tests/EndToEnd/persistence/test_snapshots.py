@@ -161,6 +161,7 @@ def test_a_second_bgsave_is_refused(cores):
         assert int(info(node)["current_save_keys_total"]) > 0
 
 
+@pytest.mark.each_value_once("*-2")
 @CORES
 @DIRECT
 def test_the_file_shows_one_instant(cores, direct):

@@ -37,7 +37,7 @@ def held_sync(source, replica):
 
 
 @pytest.mark.parametrize("primary_cores, kind", [
-    (1, "1 core"), (2, "2 cores"), (8, "2 cores"), (2, "with data"), (2, "redis7"),
+    (1, "1 core"), (8, "2 cores"), (2, "with data"), (2, "redis7"), pytest.param(2, "2 cores", marks=long),
     pytest.param(2, "redis8", marks=long), pytest.param(2, "valkey9", marks=long), pytest.param(2, "released", marks=long),
 ])
 def test_writes_beyond_the_limit_wait_on_the_disk(start, primary_cores, kind):

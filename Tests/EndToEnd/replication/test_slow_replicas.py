@@ -242,6 +242,7 @@ def test_spools_leave_room_for_a_snapshot_and_the_aof(start, folder, directives,
         kill(primary)
 
 
+@pytest.mark.each_value_once("*-None")
 @pytest.mark.parametrize("error", [None, "ENOSPC", "EIO"])
 @pytest.mark.parametrize("shape", ["many keys", "a large key"])
 def test_clients_never_wait_for_a_spool(start, error, shape):

@@ -41,3 +41,20 @@ def test_the_long_tier_finds_the_tests_that_must_run_alone(tmp_path):
          "--rootdir", tmp_path, "--confcutdir", tmp_path, tmp_path, "-q", "--collect-only", "-m", "timed"],
         env={**os.environ, "PYTHONPATH": str(TESTS), "CORONET_FULL": "1"}, cwd=tmp_path, text=True)
     assert [line.partition("::")[2] for line in found.splitlines() if "::" in line] == ["test_itself", "test_helper", "test_marked"]
+
+
+def test_a_thinned_test_keeps_each_value_and_leaves_the_other_cases_to_the_long_tier(tmp_path):
+    def collect(pinned, marks):
+        (tmp_path / "test_small.py").write_text(
+            f"import pytest\n@pytest.mark.each_value_once({pinned!r})\n"
+            "@pytest.mark.parametrize('size, unit', [(1, 'kb'), (2, 'mb'), (1, 'mb')])\n"
+            "def test_small(cores, size, unit): pass\n")
+        result = subprocess.run(
+            [sys.executable, "-B", "-m", "pytest", "-p", "no:cacheprovider", "-p", "conftest", "-c", TESTS / "pytest.ini",
+             "--rootdir", tmp_path, "--confcutdir", tmp_path, tmp_path, "-q", "--collect-only", "-m", marks],
+            env={**os.environ, "PYTHONPATH": str(TESTS)}, cwd=tmp_path, capture_output=True, text=True)
+        return result.stderr if result.returncode else {line.partition("[")[2][:-1] for line in result.stdout.splitlines() if "::" in line}
+
+    assert collect("2cores-1-*", "not long") == {"2cores-1-kb", "2cores-1-mb", "1core-2-mb"}
+    assert collect("2cores-1-*", "long") == {"1core-1-kb", "1core-1-mb", "2cores-2-mb"}
+    assert "has no quick case that matches '3cores-*'" in collect("3cores-*", "not long")
