@@ -1,4 +1,4 @@
-"""The README's row on Swift. These need the debug build, so they run last."""
+"""The README's row on Swift. These need the debug build, so they run in `Tests/run rest`."""
 
 import pytest
 
