@@ -60,7 +60,7 @@ extension Directive {
             "io-backend", .choice(["auto", "io_uring", "epoll"]), "auto", .atStart, .honoured, .cores,
             "kernel interface for I/O; auto uses io_uring if it is available, otherwise epoll"),
         .init(
-            "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores, "pin each core's thread to its CPU"),
+            "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores, "pin each core's thread to its CPU; if neither this nor cpus is given, to the CPUs of its NUMA node"),
         .init(
             "core-realtime", .choice(Settings.Realtime.allCases.map(\.rawValue)), "saving", .atStart,
             .honoured, .cores,
