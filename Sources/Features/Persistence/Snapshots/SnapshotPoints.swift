@@ -17,8 +17,8 @@ package struct SnapshotPoints: Sendable {
         switch operation {
         case .write, .allocate, .truncate: write
         case .syncIncrementally, .sync, .syncFolder: sync
-        case .rename, .keep, .remove, .removeReplaced: rename
-        case .create, .share, .borrow, .tryTruncating, .openFolder, .close, .closeComplete, .choosePriority, .registerBuffers, .keepBuffers,
+        case .rename, .remove, .removeReplaced: rename
+        case .open, .openOld, .openFolder, .close, .choosePriority, .registerBuffers, .keepBuffers,
             .unregisterBuffers, .releaseChunk:
             nil
         }
@@ -28,7 +28,7 @@ package struct SnapshotPoints: Sendable {
     func end(_ event: Event) -> Event {
         let point: HoldPoint
         switch event.kind {
-        case .fileOpened, .fileWritten, .fileAllocated, .fileCut, .fileClosed: point = write
+        case .fileOpened, .fileWritten, .fileAllocated, .fileCut: point = write
         case .fileSynced: point = sync
         case .fileRenamed, .fileRemoved: point = rename
         default: return event

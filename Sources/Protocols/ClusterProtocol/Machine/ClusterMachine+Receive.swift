@@ -71,9 +71,7 @@ extension ClusterMachine {
         }
         (member.pingSentAt, member.pongReceivedAt) = (nil, now)
         member.answersSince = member.answersSince ?? now
-        (member.isCoronet, member.hasLostData) = (message.isCoronet, message.hasLostData)
-        member.restartFlags = message.restartFlags
-        clearFailure(of: member, after: message)
+        clearFailure(of: member, isServing: !message.isClusterDown && !message.stopsWithData)
         return true
     }
 

@@ -100,12 +100,12 @@ import Wire
         return stale
     }
 
-    @Test(arguments: Writing.allCases, [false, true])
+    @Test(.slow, arguments: Writing.allCases, [false, true])
     func aClientThatWaitsForEachReplySeesWritesInOrder(writing: Writing, isStrict: Bool) throws {
         #expect(try staleReads(.waitingForEach, writing) { $0.hasStrictOrder = isStrict } == 0)
     }
 
-    @Test(arguments: [Reading.pipelined, .mget], Writing.allCases)
+    @Test(.slow, arguments: [Reading.pipelined, .mget], Writing.allCases)
     func strictOrderHoldsForEveryReader(reading: Reading, writing: Writing) throws {
         #expect(try staleReads(reading, writing) { $0.hasStrictOrder = true } == 0)
     }

@@ -3,7 +3,6 @@ import Cluster
 import ClusterProtocol
 import Commands
 import Hooks
-import Reactor
 import Service
 import Synchronization
 import Wire
@@ -19,9 +18,7 @@ extension CoreState {
 
     /// Before a slot is refused. Another core may have admitted the request, or told its client that the slot is served, under newer routes.
     mutating func refreshRoutes(for slot: Int) {
-        guard !cluster.routes.table.served.contains(slot) else { return }
-        refreshRoutes()
-        noteSituation("a request reaches its core before the news that the cluster is up", if: cluster.routes.table.served.contains(slot))
+        if !cluster.routes.table.served.contains(slot) { refreshRoutes() }
     }
 
     /// Refuses or postpones a request; or returns nil and sets `cluster.target`.
