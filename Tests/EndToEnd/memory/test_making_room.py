@@ -84,7 +84,7 @@ def restore(start, source, directives, _):
 @pytest.mark.each_value_once(
     "restart-group-yes-noeviction-2", "replay-group-yes-allkeys-lru-8", "full_sync-group-yes-noeviction-1",
     "stream-group-yes-allkeys-lru-2", "restore-maxmemory-yes-allkeys-lru-2", "slot move-maxmemory-yes-allkeys-lru-1",
-    "failover-group-yes-allkeys-lru-1")
+    "failover-group-yes-allkeys-lru-1", "slot move-maxmemory-yes-allkeys-lru-8")
 @pytest.mark.parametrize("count", [1, 2, 8])
 @pytest.mark.parametrize("policy", ["allkeys-lru", "noeviction"])
 @pytest.mark.parametrize("compression", ["yes", "no"])
