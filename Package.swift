@@ -106,13 +106,14 @@ func tests(_ folder: String, also: [Target.Dependency] = ["TestSupport"]) -> Tar
 let simulation: Target =
     Context.environment["CORONET_SIMULATOR"] == nil
     ? .testTarget(
-        name: "SimulationTests", dependencies: ["NodeControl", "TestSupport"],
+        name: "SimulationTests", dependencies: ["NodeControl"],
         path: "Tests/Server/SimulationTests",
         exclude: ["Simulate.swift"],
         swiftSettings: house)
     : .executableTarget(
         name: "simulate", dependencies: belowFeatures + features + ["Buffers", "Node", "NodeControl"],
-        path: "Tests/Server/SimulationTests", exclude: ["SimulationTests.swift"], swiftSettings: house)
+        path: "Tests/Server/SimulationTests",
+        exclude: ["JudgeTests.swift", "PinnedSeedTests.swift", "SimulationTests.swift"], swiftSettings: house)
 
 let package = Package(
     name: "coronet",

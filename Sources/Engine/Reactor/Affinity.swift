@@ -45,7 +45,7 @@ public enum Affinity {
     }
 
     /// Sets the calling thread's affinity mask. Whether it worked.
-    static func allowThisThread(on cpus: [CPU]) -> Bool {
+    package static func allowThisThread(on cpus: [CPU]) -> Bool {
         let numbers = cpus.map { Int32($0.number) }
         return unsafe coronet_set_affinity(numbers, numbers.count) == 0
     }

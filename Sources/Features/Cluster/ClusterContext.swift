@@ -34,6 +34,8 @@ package final class ClusterContext: Sendable {
     package let linkBytes = Atomic<Int>(0)
     /// nodes.conf cannot be saved, and no more messages may wait for it (`HeldMessages`).
     package let refusesMessages = Atomic<Bool>(false)
+    /// The node has other members, and joins their bus once it has loaded its data. Until then no pub/sub message leaves or reaches it.
+    package let awaitsBus = Atomic<Bool>(false)
     /// The last attempt to save nodes.conf has failed.
     package let cannotSave = Atomic<Bool>(false)
     /// Set by the main thread before a stop. The bus looks at every tick, and clears it when it has handed over, or cannot.

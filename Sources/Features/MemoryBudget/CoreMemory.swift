@@ -61,7 +61,7 @@ package struct CoreMemory {
     let node: NodeMemory
     let panel: MemoryPanel
     var compaction = CompactionWork()
-    var headroom = ShardHeadroom()
+    package internal(set) var shardIsFullUntil: Instant?
     /// When `clientBytes` was counted; nil if connections have closed since.
     private var clientsCountedAt: Instant? = Instant(nanoseconds: 0)
     /// `publishedBytes` when the peak was last updated.
@@ -107,7 +107,6 @@ package struct CoreMemory {
     package mutating func apply(_ new: MemorySettings, on shard: inout Shard, at instant: Instant) {
         let old = exchange(&settings, with: new)
         whole.apply(new, on: shard, at: instant)
-        if !mayEvict(isPaused: false) { headroom = ShardHeadroom() }
         if new.limited(to: 0) != old.limited(to: 0) { applyToGroups(on: &shard, at: instant) }
         if new.residentLimit == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         reconsiderCompaction(on: &shard, at: instant)
@@ -125,12 +124,8 @@ package struct CoreMemory {
     package mutating func evictAhead(
         on shard: inout Shard, locks: some KeyLocks, pace: EvictionPace = .ahead, at moment: Moment
     ) {
-        let refused = shard.takeRefusedBytes()
-        if settings.policy != .noEviction {
-            let growth = whole.growth(of: shard) + whole.work.movedInThisTurn
-            headroom.charge(growth: growth, refused: refused, on: shard)
-            headroom.pay(with: &whole, from: &shard, locks: locks, at: moment.now)
-        }
+        let growth = whole.growth(of: shard) + whole.work.movedInThisTurn
+        keepAddressSpace(of: &shard, growth: growth, locks: locks, at: moment.now)
         whole.evictAhead(
             on: &shard, locks: locks, pace: pace, committed: committedBytesOfAll(with: shard), at: moment)
         Self.take(&whole.output, &debtors, &actions)
@@ -139,7 +134,8 @@ package struct CoreMemory {
     /// A slice at the moment a step releases the whole shard.
     package mutating func evictBetweenSteps(on shard: inout Shard, at now: UnixMillis) {
         if settings.limit > 0 {
-            headroom.pay(with: &whole, from: &shard, locks: NoLocks(), at: now)
+            // The step may have stored something in an earlier turn, when no key could go.
+            keepAddressSpace(of: &shard, growth: Self.growthWorthNoting, locks: NoLocks(), at: now)
             withEvictor(of: .all) { $0.evictBetweenSteps(on: &shard, at: now) }
         }
         let end = Cycles.now() &+ Cycles.ticks(micros: EvictionWork.microsPerTurn)

@@ -60,9 +60,12 @@ struct FileRepair {
 
     /// Whoever could read the file can read the new one, and nobody else.
     private func takeOwner() throws(DiskError) {
-        var old = Glibc.stat()
-        guard unsafe stat(path, &old) == 0, fchown(descriptor, old.st_uid, old.st_gid) == 0,
-            fchmod(descriptor, old.st_mode & 0o7777) == 0
+        var (old, new) = (Glibc.stat(), Glibc.stat())
+        // A file system without owners or modes shows the same for all files, and refuses to set them.
+        guard unsafe stat(path, &old) == 0, unsafe fstat(descriptor, &new) == 0,
+            (old.st_uid, old.st_gid) == (new.st_uid, new.st_gid)
+                || fchown(descriptor, old.st_uid, old.st_gid) == 0,
+            old.st_mode == new.st_mode || fchmod(descriptor, old.st_mode & 0o7777) == 0
         else { throw DiskError(errno: errno) }
     }
 

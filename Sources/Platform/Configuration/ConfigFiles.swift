@@ -134,9 +134,17 @@ private func systemReplace(_ path: String, _ bytes: [UInt8]) -> Result<Void, Con
         let count = unsafe bytes[written...].withUnsafeBytes { unsafe write(file, $0.baseAddress, $0.count) }
         if count >= 0 { written += count } else if errno != EINTR { problem = errno }
     }
-    if problem == 0 && (fchmod(file, mode) != 0 || fsync(file) != 0) { problem = errno }
+    // A file system without modes refuses to set one, and the file is never more open than `mode`.
+    if problem == 0 && fchmod(file, mode) != 0 && ![EPERM, EOPNOTSUPP, ENOSYS].contains(errno) {
+        problem = errno
+    }
+    if problem == 0 && fsync(file) != 0 { problem = errno }
     if close(file) != 0 && problem == 0 { problem = errno }
-    if problem == 0 && (unsafe rename(temporary, path)) != 0 { problem = errno }
+    if problem == 0 && (unsafe rename(temporary, path)) != 0 {
+        problem = errno
+        // On an SMB share a rename that fails can have removed its target. The new file is then the only one.
+        if unsafe access(path, F_OK) != 0 { return .failure(.last(problem)) }
+    }
     guard problem == 0 else {
         _ = unsafe unlink(temporary)
         return .failure(.last(problem))

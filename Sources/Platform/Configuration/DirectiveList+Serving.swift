@@ -10,7 +10,7 @@ extension Directive {
             "port", .port, "6379", .afterRestart, .honoured, .network, "TCP port; 0 disables TCP"),
         .init(
             "memcached-port", .port, "0", .atStart, .honoured, .network,
-            "TCP port for the Memcached text and meta protocols; 0: off"),
+            "TCP port for the Memcached text, meta and binary protocols; 0: off"),
         .init(
             "unixsocket", .text, "", .atStart, .honoured, .network,
             "path of a Unix socket to listen on as well"),
@@ -60,7 +60,9 @@ extension Directive {
             "io-backend", .choice(["auto", "io_uring", "epoll"]), "auto", .atStart, .honoured, .cores,
             "kernel interface for I/O; auto uses io_uring if it is available, otherwise epoll"),
         .init(
-            "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores, "pin each core's thread to its CPU"),
+            "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores,
+            "pin each core's thread to its CPU; if neither this nor cpus is given, to the CPUs of its NUMA node"
+        ),
         .init(
             "core-realtime", .choice(Settings.Realtime.allCases.map(\.rawValue)), "saving", .atStart,
             .honoured, .cores,
@@ -100,7 +102,7 @@ extension Directive {
             "allocate each core's shard, ring, buffers and heap on its NUMA node"),
         .init(
             "shard-reserve", .memory(0...274_877_906_944), "0", .atStart, .honoured, .cores,
-            "maximum size of a shard, which reserves up to twice as much address space; 0: 30gb, or more if maxmemory needs it"
+            "maximum size of a shard, which reserves up to twice as much address space; 0: 30gb, or at least four times a core's share of maxmemory"
         ),
         .init(
             "unsafe-unordered-multishard", .flag, "no", .atStart, unorderedStanding, .cores,

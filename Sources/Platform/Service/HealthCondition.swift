@@ -17,6 +17,8 @@ package enum HealthCondition: String, CaseIterable, Sendable {
     case directoryUnusable = "directory_unusable"
     case memoryFull = "memory_full"
     case keyGroupFull = "key_group_full"
+    case coreFull = "core_full"
+    case maxMemoryUnreachable = "maxmemory_unreachable"
     case memoryOvercommitted = "memory_overcommitted"
     case clientsFull = "clients_full"
     case tooFewReplicas = "too_few_replicas"
@@ -91,6 +93,10 @@ package enum HealthCondition: String, CaseIterable, Sendable {
         case .memoryFull: "raise maxmemory, delete keys, or choose an allkeys maxmemory-policy"
         case .keyGroupFull:
             "raise the group's max, delete some of its keys, or choose an allkeys maxmemory-policy"
+        case .coreFull:
+            "restart with a larger shard-reserve or more cores, or spread the keys over more hash tags"
+        case .maxMemoryUnreachable:
+            "restart with this maxmemory in the configuration and without shard-reserve, or with more cores"
         case .memoryOvercommitted: "lower maxmemory, or add memory"
         case .clientsFull: "raise maxclients, or find the clients that leak connections with CLIENT LIST"
         case .tooFewReplicas: "start or add replicas, or lower that setting"

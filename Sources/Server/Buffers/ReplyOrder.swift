@@ -25,6 +25,7 @@ package struct ReplyOrder: ~Copyable {
     /// Above this many places a connection's further requests wait in its query buffer, whatever the window.
     @inlinable package static var capacity: Int { 4096 }
     private static let windowAtFirst = 16
+    private static let depthStep = 16
     /// Bytes of replies that may be under way, judged by the latest, and at least as many of requests.
     @inlinable static var windowBytes: Int { 256 << 10 }
     /// As large as a single request counts.
@@ -52,6 +53,8 @@ package struct ReplyOrder: ~Copyable {
     private var parked = ByteBuffer()
     /// While replies ahead of the queue are held back: the first ticket that they do not wait for.
     private var heldBackUntil: UInt32?
+    /// How long the queue was when it last gave up its memory, in `depthStep`s. The next pipeline gets as much in one piece.
+    private var lastDepth: UInt8 = 0
     /// How many places there may be.
     @usableFromInline private(set) var window = UInt16(Self.windowAtFirst)
     /// Bytes of `parked` that belong to places in the queue.
@@ -132,7 +135,7 @@ package struct ReplyOrder: ~Copyable {
         narrowWindow(for: bytes.byteCount)
         if offset == 0 {
             if isWanted { reply.append(bytes) }
-            advance()
+            advance(by: 1)
             if head < end, places[head].isReady { drain(into: &reply) }
         } else {
             places[head + offset] = parked(isWanted ? bytes : bytes.extracting(0..<0))
@@ -182,11 +185,19 @@ package struct ReplyOrder: ~Copyable {
     @inline(__always)
     private mutating func append(_ place: Place) {
         bounds.end += 1
-        if end <= places.count { places[end &- 1] = place } else { grow(with: place) }
+        if end > places.count { grow() }
+        places[end &- 1] = place
     }
 
     @inline(never)
-    private mutating func grow(with place: Place) { places.append(place) }
+    private mutating func grow() {
+        let expected = Int(exchange(&lastDepth, with: 0)) * Self.depthStep
+        let count = places.count < places.capacity ? places.capacity : max(1, expected, 2 * places.count)
+        places.reserveCapacity(count)
+        while places.count < count { places.append(Place(isReady: false, start: 0, length: 0)) }
+        // About half of the replies are parked, and most are short.
+        parked.reserve(32 * expected)
+    }
 
     @inline(__always)
     private mutating func parked(_ bytes: RawSpan) -> Place {
@@ -196,31 +207,48 @@ package struct ReplyOrder: ~Copyable {
         return Place(isReady: true, start: start, length: bytes.byteCount)
     }
 
-    @inline(never)
+    /// The first place is ready.
+    @inline(__always)
     private mutating func drain(into reply: inout ByteBuffer) {
-        while head < end, places[head].isReady {
-            let place = places[head]
-            reply.append(parked.bytes.extracting(place.start..<(place.start + place.length)))
-            parkedBytes &-= place.length
-            advance()
-        }
+        // This core's own replies lie side by side, and are copied together.
+        var (next, start) = (head, places[head].start)
+        var stop = start
+        repeat {
+            if places[next].start != stop {
+                unpark(start..<stop, into: &reply)
+                (start, stop) = (places[next].start, places[next].start)
+            }
+            stop &+= places[next].length
+            next &+= 1
+        } while next < end && places[next].isReady
+        unpark(start..<stop, into: &reply)
+        advance(by: UInt32(truncatingIfNeeded: next &- head))
         if parked.count - parkedBytes > max(Self.bytesLeftMax, parkedBytes) { compactParked() }
     }
 
     @inline(__always)
-    private mutating func advance() {
-        bounds.head &+= 1
-        headTicket &+= 1
+    private mutating func unpark(_ range: Range<Int>, into reply: inout ByteBuffer) {
+        parkedBytes &-= range.count
+        reply.append(parked.bytes.extracting(range))
+    }
+
+    @inline(__always)
+    private mutating func advance(by count: UInt32) {
+        bounds.head &+= count
+        headTicket &+= count
         if head == end || head > Self.placesLeftMax { dropAnsweredPlaces() }
     }
 
     @inline(never)
     private mutating func dropAnsweredPlaces() {
         if head == end {
+            if places.capacity > 64 {
+                places = UniqueArray()
+                lastDepth = UInt8(clamping: (end + Self.depthStep - 1) / Self.depthStep)
+            }
             (head, end) = (0, 0)
             heldBackUntil = nil
             window = min(UInt16(Self.capacity), 2 * window)
-            if places.capacity > 64 { places = UniqueArray() }
             parked.removeAll(keepingCapacity: parked.capacity <= 4096)
         } else if head > max(Self.placesLeftMax, count) {
             places.removeSubrange(0..<head)
@@ -229,6 +257,7 @@ package struct ReplyOrder: ~Copyable {
     }
 
     /// Keeps of `parked` only what belongs to places in the queue.
+    @inline(never)
     private mutating func compactParked() {
         var kept = ByteBuffer(capacity: parkedBytes)
         // Empty replies too: their place must not point behind the end.

@@ -11,6 +11,8 @@ import Service
 struct CoreThread: Sendable {
     let id: CoreID
     let cpu: CPU
+    /// The CPUs that a pinned core may move to, with its own. Empty if it stays on its own.
+    var nearCPUs: [CPU] = []
     /// Where the kernel does what would hold up the core.
     let workerCPUs: [CPU]
     let node: NodeHandle
@@ -27,6 +29,11 @@ struct CoreThread: Sendable {
         let refusal = settings.cpuPinning ? Affinity.pinThisThread(to: cpu) : 0
         guard refusal == 0 else {
             return gate.report(id, .failed(CoreFailure.notBound(cpu, errno: refusal).description))
+        }
+        // It has begun on its own CPU, since the kernel does not spread threads over isolated ones.
+        if !nearCPUs.isEmpty, !Affinity.allowThisThread(on: nearCPUs) {
+            sink.logger(core: id.index).notice(
+                "this core stays on CPU \(cpu.number), since the system refuses it the others")
         }
         if settings.numa, settings.cpuPinning { ThreadMemory.prefer(nodeOf: cpu) }
         if settings.realtime == .yes {

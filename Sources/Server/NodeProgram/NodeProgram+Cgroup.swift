@@ -12,6 +12,14 @@ extension NodeProgram {
         return Array(allowed.prefix(count))
     }
 
+    /// Whether each core is held to its NUMA node instead of one CPU. A node that was given no CPUs may share its host, and a core that
+    /// cannot move would preempt the program on its CPU, often its own client, at every wake-up.
+    static func letsCoresMove(_ store: SettingsStore, _ settings: Settings) -> Bool {
+        settings.cpuPinning && settings.cpus.isEmpty && !store.wasGiven("cpu-pinning")
+            && settings.io.steering == .no
+            && settings.io.busyPollMicros == 0 && settings.realtime != .yes
+    }
+
     /// The settings that the cores start with inside this process's cgroup. Logs what its limits mean for the node.
     static func settingsInCgroup(_ store: SettingsStore, coreCount: Int, _ logger: Logger) -> Settings {
         var settings = Settings(store)

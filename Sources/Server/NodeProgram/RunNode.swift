@@ -92,7 +92,8 @@ package enum NodeProgram {
             listeners.close()
             return 1
         }
-        let threads = Self.start(node, settings, sink, listeners, cpus, gate)
+        let threads = Self.start(
+            node, settings, sink, listeners, cpus, gate, coresMayMove: letsCoresMove(store, settings))
         if let failure = gate.open() {
             logger.critical("\(failure)")
             threads.joinAll()
@@ -173,14 +174,16 @@ package enum NodeProgram {
 
     private static func start(
         _ node: NodeHandle, _ settings: Settings, _ sink: LogSink, _ listeners: NodeListeners, _ cpus: [CPU],
-        _ gate: StartGate
+        _ gate: StartGate, coresMayMove: Bool
     ) -> CoreThreads {
         var threads = CoreThreads()
         let seed = (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max))
         let workerCPUs = workerCPUs(beside: cpus)
         for (index, cpu) in cpus.enumerated() {
+            let near = coresMayMove ? cpus.filter { $0.numaNode == cpu.numaNode } : []
             let core = CoreThread(
-                id: CoreID(index), cpu: cpu, workerCPUs: workerCPUs, node: node, settings: settings,
+                id: CoreID(index), cpu: cpu, nearCPUs: near, workerCPUs: workerCPUs, node: node,
+                settings: settings,
                 sink: sink,
                 listeners: listeners.listeners(of: CoreID(index)), hashSeed: seed, gate: gate)
             do throws(PinnedThread.Failure) {

@@ -14,6 +14,7 @@ final class Router {
     var nextTick = Instant.past
     /// When `retryHeldRequests` next looks at every held request, however many there are.
     var nextWholeRetry = Instant.past
+    var nextSubscriptionMoves = Instant.past
     var map = SlotMap()
     var clients: [Int: Client] = [:]
     var backends: [Backend.Key: Backend] = [:]
@@ -101,6 +102,7 @@ final class Router {
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }
         for client in clients.values where client.tracking != nil { reviewTracking(of: client) }
+        moveSubscriptions()
         sendSignsOfLife()
         if !replicaHealth.isEmpty { probeReplicas() }
         if !hasFileForClient { closeIdleOwnBackends() }

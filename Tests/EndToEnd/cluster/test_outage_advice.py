@@ -5,8 +5,8 @@ import shutil
 import pytest
 
 from support import tls
-from support.advice import REPLICA_KINDS, follow_advice
-from support.cluster import eventually
+from support.advice import REPLICA_KINDS, advised_commands, follow_advice
+from support.cluster import admin, eventually
 from support.points import wait_for_condition
 from support.replication import wait_for_link
 from test_unserved_slots import SAVES, cut_off, shard_and_voters, wait_until_failed
@@ -87,7 +87,13 @@ def test_a_replica_that_is_not_elected(cluster, cause, kind):
             # An operator comes after the replica's own attempt, which delays its next one.
             replica.wait_for_log("Starting a failover election")
         assert replica.myself().primary == primary.id
-        follow_advice(voters[0], [replica], "" if kind != "coronet" and cause in KNOWN_ONLY_TO_THE_REPLICA else CAUSES[cause])
+        if cause is load_saved_writes:
+            # The primary has the only copy of a write, so the command is only described.
+            option = "TAKEOVER" if replica.is_redis else "FORCE"
+            follow_advice(voters[0], [], f"send CLUSTER FAILOVER {option} to {replica.endpoint}")
+            replica.run("CLUSTER", "FAILOVER", option)
+        else:
+            follow_advice(voters[0], [replica], "" if kind != "coronet" and cause in KNOWN_ONLY_TO_THE_REPLICA else CAUSES[cause])
         wait_until_it_serves(replica, voters)
 
 
@@ -123,14 +129,76 @@ def test_a_lost_majority(cluster, kind):
             wait_until_it_serves(replica, [survivor], key=key)
 
 
-@pytest.mark.long
-def test_slots_without_an_owner(cluster):
-    [node] = cluster.start(1)
-    cluster.form(primaries=1)
-    node.run("CLUSTER", "DELSLOTSRANGE", 7, 7, 3000, 4000)
-    wait_for_condition(node, "cluster_down")
-    follow_advice(node, [node])
-    wait_until_it_serves(node, [], value=None)
+# An operator's slips with the largest primary. Each function says whether a command can safely undo it.
+
+def drop_slots_on_their_owner(owner, replica, others):
+    owner.run("CLUSTER", "DELSLOTSRANGE", 7, 7, 3300, 3300)
+    return True
+
+
+def drop_slots_everywhere(owner, replica, others):
+    for node in [owner, replica, *others]:
+        node.run("CLUSTER", "DELSLOTS", 3300)
+    return True
+
+
+def forget_the_shard(owner, replica, others):
+    for node in others:
+        for forgotten in (replica, owner):
+            node.run("CLUSTER", "FORGET", forgotten.id)
+    return False
+
+
+def forget_the_primary_on_one_node(owner, replica, others):
+    others[0].run("CLUSTER", "FORGET", owner.id)
+    return False
+
+
+def forget_a_dead_primary(owner, replica, others):
+    owner.kill()
+    for node in others:
+        node.run("CLUSTER", "FORGET", owner.id)
+    return False
+
+
+SLIPS = [drop_slots_on_their_owner, drop_slots_everywhere, forget_the_shard, forget_the_primary_on_one_node, forget_a_dead_primary]
+
+
+@pytest.mark.parametrize("slip", SLIPS)
+def test_slots_without_an_owner_keep_their_keys(cluster, slip):
+    owner, replica, others = shard_and_voters(cluster, {})
+    # A primary without slots is the smallest.
+    others.append(cluster.add())
+    others[-1].run("CLUSTER", "MEET", *owner.address)
+    cluster.settle()
+    write(owner, KEY, replicas=1)
+    if slip(owner, replica, others):
+        follow_advice(owner, [owner])
+        wait_until_it_serves(owner, others)
+    else:
+        assert [advised_commands(admin("check", node.endpoint, status=1)) for node in others] == [[]] * len(others)
+
+
+def test_no_failover_is_advised_while_only_one_member_misses_the_primary(cluster):
+    primary, _, voters = shard_and_voters(cluster, {"cluster-node-timeout": 600_000})
+    primary.kill()
+    voters[0].run("CONFIG", "SET", "cluster-node-timeout", 1000)
+    follow_advice(voters[0], [], "has no live primary")
+
+
+def test_a_replica_with_the_keys_of_another_shard_is_not_named(cluster):
+    primary, other, voter, own, stray = cluster.start(5, {**NO_FAILOVER, "cluster-allow-replica-migration": "no"})
+    cluster.form(primaries=3)
+    write(primary, KEY, replicas=1)
+    write(other, next(other.keys("long" * 1000)), replicas=1)
+    primary.kill()
+    stray.run("CLUSTER", "REPLICATE", primary.id)
+    with cluster.detecting_failures():
+        wait_until_failed(primary, cluster.live)
+    follow_advice(voter, [], f"replica {stray.endpoint} has 1 key")
+    stray.run("CLUSTER", "REPLICATE", other.id)
+    follow_advice(voter, [own])
+    wait_until_it_serves(own, [other, voter])
 
 
 @pytest.mark.long

@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from support import settings
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
 
@@ -85,3 +86,14 @@ def test_no_key_goes_for_a_value_that_may_never_fit(start):
             for words in [("SET", "large", "v" * size), ("SETRANGE", "large", size, "v"), ("RPUSH", "large", "v" * size)]:
                 assert connection.command(*words).startswith(FULL)
         assert int(server.info("stats")["evicted_keys"]) == 0
+
+
+@pytest.mark.parametrize("seed", range(settings.by_tier(1, 8)))
+def test_four_times_the_share_holds_any_change_of_sizes(start, seed):
+    server = start({**LIMITS, "maxmemory": "32mb", "shard-reserve": "128mb"}, cores=1)
+    chance = random.Random(seed)
+    with server.connect() as connection:
+        for least in [2000, *chance.sample([20_000, 200_000, 1_000_000], 3)]:
+            for batch in range(30):
+                writes = [("SET", f"{least}:{batch}:{n}", bytes(chance.randrange(least, 2 * least))) for n in range(MIB // least)]
+                assert set(connection.pipeline(writes)) == {b"+OK\r\n"}

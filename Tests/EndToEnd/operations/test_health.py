@@ -210,6 +210,26 @@ def test_memory_that_writes_have_filled(start, policy):
         reports(node, "memory_overcommitted", 1)
 
 
+def test_a_core_that_is_out_of_address_space(start):
+    node = start({"shard-reserve": "16mb", "huge-pages": "no"}, cores=2)
+    with node.connect() as connection:
+        for number in range(650):
+            assert connection.ask("SET", f"{{tag}}{number}", "x" * 20_000) == b"OK"
+        reports(node, "core_full", 1)
+        assert connection.command("SET", "{tag}", "x" * 5_000_000).startswith(b"-OOM")
+        reports(node, "core_full", 2, "OOM")
+        connection.ask("FLUSHALL")
+        reports(node, "core_full", 0)
+
+
+def test_a_limit_that_was_raised_beyond_the_address_space(start):
+    node = start({"maxmemory": "10gb"}, cores=2)
+    reports(node, "maxmemory_unreachable", 0)
+    ask(node, "CONFIG", "SET", "maxmemory", "100gb")
+    reports(node, "maxmemory_unreachable", 1)
+    reports(start({"maxmemory": "100gb"}, cores=2), "maxmemory_unreachable", 0)
+
+
 def test_a_key_group_that_writes_have_filled(start):
     node = start({"key-group": "jobs job: max 1mb"}, cores=2)
     with node.connect() as connection:

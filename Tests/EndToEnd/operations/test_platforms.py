@@ -84,6 +84,17 @@ def test_a_cpu_quota_sets_the_default_core_count(cgroup, directives, expected):
         assert core_affinities(node) == expected
 
 
+@needs_two_cpus
+@pytest.mark.parametrize(("directives", "moves"), [
+    ({}, True), ({"io-backend": "epoll"}, True), ({"cpu-pinning": "yes"}, False), ({"connection-steering": "cpu"}, False),
+    ({"cpus": ",".join(map(str, CPUS[:2]))}, False)])
+def test_cores_stay_on_one_cpu_only_if_that_was_asked_for(directives, moves):
+    if len(list(Path("/sys/devices/system/node").glob("node[0-9]*"))) > 1:
+        pytest.skip("needs a machine with one NUMA node")
+    with WrappedServer(["taskset", "-c", f"{CPUS[0]},{CPUS[1]}"], {"cpus": "", "huge-pages": "no", **directives}) as node:
+        assert core_affinities(node) == ([CPUS[:2]] * 2 if moves else [CPUS[:1], CPUS[1:2]])
+
+
 @pytest.mark.parametrize(("maxmemory", "warns"), [("0", True), ("1gb", True), ("128mb", False)])
 def test_a_memory_limit_needs_a_lower_maxmemory(cgroup, maxmemory, warns):
     with WrappedServer(cgroup, {"maxmemory": maxmemory}, cores=1) as node:

@@ -21,7 +21,7 @@ from support.cluster import eventually
 from support.proxy import (
     AS_OWN_USER,
     OWN_USER,
-    SCRIPT_CONNECTIONS_MAX,
+    script_connections_max,
     Proxy,
     connections_added_by_held_scripts,
     connections_by_user,
@@ -176,12 +176,12 @@ class OutageScene(Scene):
         for node in self.primaries():
             ports = 1 + node.cores * (dict(node.directives)["core-ports"] == "yes")
             # One for reads and one for writes on each port, those for scripts, and that of a session which has watched keys.
-            most = len(self.proxies) * (2 * ports + SCRIPT_CONNECTIONS_MAX + 1)
+            most = len(self.proxies) * (2 * ports + script_connections_max(node) + 1)
             eventually(lambda node=node, most=most: max(connections_by_user(node).values()) <= most, "a user has too many connections")
 
     def pile_up_scripts(self):
         proxy, node = self.random.choice(self.proxies), self.random.choice(self.primaries())
-        assert connections_added_by_held_scripts(proxy, node, "all") <= SCRIPT_CONNECTIONS_MAX
+        assert connections_added_by_held_scripts(proxy, node, "all") <= script_connections_max(node)
 
 
 @pytest.mark.parametrize("seed", range(1, 9))

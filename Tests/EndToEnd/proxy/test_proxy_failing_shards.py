@@ -146,6 +146,32 @@ def test_the_bound_on_connections_for_scripts_holds_with_core_ports(cluster):
         assert connections_added_by_held_scripts(proxy, node, "app") <= SCRIPT_CONNECTIONS_MAX
 
 
+@pytest.mark.parametrize("command", ["EVAL", "EVAL_RO"])
+def test_scripts_go_straight_to_their_core(cluster, command):
+    [node] = cluster.start(1, {"core-ports": "yes"}, cores=4)
+    cluster.form(primaries=1)
+    with Proxy("--cluster", node) as proxy, proxy.connect() as client:
+        before = node.info()["hops"]
+        for number in range(40):
+            assert client.ask(command, "return redis.call('STRLEN', KEYS[1])", 1, number) == 0
+        assert node.info()["hops"] == before
+
+
+def test_a_user_with_one_digest_gets_that_script_and_no_other(cluster):
+    [node] = cluster.start(1)
+    cluster.form(primaries=1)
+    node.run("ACL", "SETUSER", "one", "on", ">secret", "~*", "+incr", "+multi", "+exec", f"+evalsha|{digest(COUNT)}")
+    with Proxy("--cluster", node) as proxy, proxy.log_in("one") as client:
+        for text in (COUNT, "return 1"):
+            proxy.ask("SCRIPT", "LOAD", text)
+        node.run("SCRIPT", "FLUSH")
+        assert client.ask("EVALSHA", digest(COUNT), 1, "key") == 1
+        node.run("SCRIPT", "FLUSH")
+        assert execute(client, ("EVALSHA", digest(COUNT), 1, "key")) == [2]
+        assert b"NOPERM" in b"".join(client.pipeline([("MULTI",), ("EVALSHA", digest("return 1"), 1, "key"), ("EXEC",)]))
+        assert node.run("SCRIPT", "EXISTS", digest("return 1")) == [0]
+
+
 def test_a_subscription_from_an_outage_is_neither_doubled_nor_left_behind(cluster):
     first, other, replica = cluster.start(3, cores=1)
     cluster.form(primaries=2)
@@ -161,7 +187,7 @@ def test_a_subscription_from_an_outage_is_neither_doubled_nor_left_behind(cluste
         assert proxy.ask("GET", key) is None
         assert subscriber.ask("SUBSCRIBE", "sport") == [b"subscribe", b"sport", 2]
         assert subscriber.ask("SUBSCRIBE", "news") == [b"subscribe", b"news", 2]
-        assert subscriptions() == 1
+        eventually(lambda: subscriptions() == 1, "two nodes keep the subscription")
         eventually(lambda: proxy.ask("PUBSUB", "NUMSUB", "news") == [b"news", 1], "the subscriber is not counted")
         assert subscriber.ask("UNSUBSCRIBE", "news") == [b"unsubscribe", b"news", 1]
         eventually(lambda: subscriptions() == 0, "a node keeps the subscription")

@@ -22,7 +22,8 @@ def is_possible() -> bool:
 
 
 class FaultyDisk:
-    def __init__(self, folder):
+    def __init__(self, folder, program=(__file__,)):
+        self.program = program
         self.back = Path(folder) / "back"
         self.path = Path(folder) / "faulty"
         self.process = None
@@ -32,7 +33,7 @@ class FaultyDisk:
         self.back.mkdir()
         self.path.mkdir()
         self._set("")
-        self.process = subprocess.Popen([PYTHON, __file__, str(self.back), str(self.path)])
+        self.process = subprocess.Popen([PYTHON, *self.program, str(self.back), str(self.path)])
         for _ in range(200):
             if os.path.ismount(self.path):
                 return self

@@ -51,6 +51,10 @@ def read_until_message(subscriber, text):
         pass
 
 
+def script_connections_max(node):
+    return SCRIPT_CONNECTIONS_MAX + node.cores * (dict(node.directives).get("core-ports") == "yes")
+
+
 def connections_by_user(node):
     return collections.Counter(re.findall(r" user=(\S+)", node.run("CLIENT", "LIST").decode()))
 

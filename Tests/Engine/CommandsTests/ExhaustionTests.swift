@@ -20,7 +20,6 @@ import Testing
     }
 
     @Test(
-        .slow,
         arguments: [
             "SET a BIG", "SET new BIG", "SETNX new BIG", "SETEX a 10 BIG", "GETSET a BIG", "APPEND a BIG",
             "APPEND new BIG",

@@ -13,7 +13,7 @@ import Wire
     ]
 
     /// Every argument of every command, one at a time and two at a time, beside harmless ones.
-    @Test(.slow, arguments: CommandTable.specs.filter { $0.route != .connection }.map(\.id))
+    @Test(arguments: CommandTable.specs.filter { $0.route != .connection }.map(\.id))
     func everyNumericLimit(_ id: CommandID) throws {
         let spec = CommandTable.spec(of: id)
         var shard = try TestShard(arenaBytes: 16 << 20)

@@ -197,7 +197,7 @@ import Testing
         }
     }
 
-    @Test(.slow) func theSimulatedRingKeepsTheSameContract() throws {
+    @Test func theSimulatedRingKeepsTheSameContract() throws {
         for seed in 1...20 as ClosedRange<UInt64> {
             let world = SimulatedWorld(seed: seed)
             let loop = FileLoop(SimulatedRing(world, core: 0))

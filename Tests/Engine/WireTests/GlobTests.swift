@@ -143,7 +143,7 @@ import Wire
     }
 
     /// A part that nearly fits at every place, in its middle or at its end.
-    @Test(.slow, .timeLimit(.minutes(1))) func longPartsAreFoundAtOnce() {
+    @Test(.timeLimit(.minutes(1))) func longPartsAreFoundAtOnce() {
         let text = [UInt8](repeating: UInt8(ascii: "a"), count: 60_000)
         let almost = String(repeating: "a", count: 30_000)
         for middle in ["b", "[bc]", "?b", "\\b"] {
@@ -154,7 +154,7 @@ import Wire
     }
 
     /// Both ways of looking for a part find the same.
-    @Test(.slow) func searchesAgree() {
+    @Test func searchesAgree() {
         var random = SeededGenerator(seed: newSeed("GlobSearch"))
         var hits = 0
         for _ in 0..<300 {

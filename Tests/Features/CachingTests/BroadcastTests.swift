@@ -29,7 +29,7 @@ struct BroadcastTests {
     }
 
     /// Beside a model that keeps a set of keys for each listener. Long keys overflow the logs, and many listeners have many prefixes.
-    @Test(.slow, arguments: [2, 5, 30], [0, 20_000])
+    @Test(arguments: [2, 5, 30], [0, 20_000])
     func eachListenerIsToldItsKeysAndNoOthers(listeners: Int, padding: Int) throws {
         var dice = Dice(seed: UInt64(listeners + padding))
         func roll(_ count: Int) -> Int { Int.random(in: 0..<count, using: &dice) }

@@ -175,7 +175,7 @@ struct GroupLimitTests {
     }
 
     /// Idle keys fill the limit on one core. Then another core reads keys that take 60 % of it, twice.
-    @Test(.slow, arguments: [EvictionPolicy.allKeysLRU, .volatileLRU, .allKeysLFU, .allKeysS3FIFO], [2, 8])
+    @Test(arguments: [EvictionPolicy.allKeysLRU, .volatileLRU, .allKeysLFU, .allKeysS3FIFO], [2, 8])
     func aGroupHasTheHitRatioOfANodeOfItsSize(policy: EvictionPolicy, cores: Int) {
         let ratios = [false, true].map { isGroup in
             let node = ModelNode(cores: cores, limit: 4 << 20, policy: policy, isGroup: isGroup)

@@ -67,7 +67,7 @@ struct OneCacheTests {
     }
 
     /// Small keys on one core are read again and again, while large values pass through another.
-    @Test(.slow, arguments: [EvictionPolicy.allKeysRandom, .allKeysLRM])
+    @Test(arguments: [EvictionPolicy.allKeysRandom, .allKeysLRM])
     func smallKeysGoNoSoonerBesideLargeOnes(_ policy: EvictionPolicy) {
         let misses = [1, 2, 8].map { cores in
             let node = ModelNode(cores: cores, limit: 16 << 20, policy: policy)
@@ -89,7 +89,7 @@ struct OneCacheTests {
         return (isLong ? placements : [placements[index % placements.count]]).map { (policy, $0) }
     }
 
-    @Test(.slow, arguments: cases)
+    @Test(arguments: cases)
     func theHitRatioIsThatOfOneCore(_ policy: EvictionPolicy, _ placement: Placement) {
         let one = run(placement, policy, cores: 1)
         for cores in Self.isLong ? [2, 8] : [8] {

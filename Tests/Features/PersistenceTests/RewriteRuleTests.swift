@@ -43,16 +43,10 @@ import Testing
         #expect(first == 7199)
     }
 
-    @Test func growthCountsFromTheFirstFlushSinceTheLastRewrite() {
-        var deletion = MassDeletion()
-        let seconds: [(flushes: UInt64, bytes: Int, baseBytes: Int)] = [
-            (0, 900, 500), (1, 950, 500), (2, 1800, 500), (2, 300, 200),
-        ]
-        let starts = seconds.map { figures in
-            _ = deletion.age(at: 0, dataBytes: 0, flushCount: figures.flushes)
-            return deletion.startOfGrowth(bytes: figures.bytes, baseBytes: figures.baseBytes)
-        }
-        #expect(starts == [500, 950, 950, 200])
+    @Test func aFlushDoesNotDelayARewriteForGrowth() {
+        #expect(
+            rule.reason(bytes: 10_000, baseBytes: 5000, dataBytes: 0, after: 5, secondsSinceDeletion: 0)
+                != nil)
     }
 
     @Test func theReasonNamesItsFigures() {

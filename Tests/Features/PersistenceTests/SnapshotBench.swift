@@ -40,13 +40,16 @@ final class SnapshotBench {
     var afterPoint: (() -> Void)?
     private var mail: [(core: Int, message: Snapshots.Message)] = []
 
-    init(cores count: Int = 2, savePoints: [Settings.SavePoint] = []) throws {
+    init(
+        cores count: Int = 2, savePoints: [Settings.SavePoint] = [], isDirect: Bool = false, seed: UInt64 = 1
+    ) throws {
         var configuration = SimulatedWorld.Configuration()
         configuration.cores = count
-        world = SimulatedWorld(seed: 1, configuration, disk: disk)
+        world = SimulatedWorld(seed: seed, configuration, disk: disk)
         try disk.makeFolder(workingFolder())
         var settings = SnapshotSettings()
         settings.savePoints = savePoints
+        if isDirect { settings.directBytesMin = 0 }
         var memory = ShardConfiguration(hashSeed: (1, 2), startMicros: 1)
         (memory.arenaBytes, memory.hugePages) = (1 << 28, false)
         for index in 0..<count {

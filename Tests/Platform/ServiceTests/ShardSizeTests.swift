@@ -17,7 +17,14 @@ import Testing
         #expect(sizes() == [30 << 30, 32 << 30])
         #expect(sizes(reserve: 16 << 20) == [16 << 20, 32 << 20])
         #expect(sizes(reserve: 20 << 30) == [20 << 30, 32 << 30])
-        #expect(sizes(maxMemory: 60 << 30) == [45 << 30, 64 << 30])
+        #expect(sizes(maxMemory: 60 << 30) == [120 << 30, 128 << 30])
+    }
+
+    @Test func theDefaultIsFourTimesTheShareWithTheSmallestHandles() {
+        for share in 1...60 as ClosedRange<UInt64> {
+            let limit = sizes(maxMemory: 2 * share << 30)[0] >> 30
+            #expect(limit >= 4 * share && (limit == 30 || limit < 8 * share))
+        }
     }
 
     /// Handles reach no further.

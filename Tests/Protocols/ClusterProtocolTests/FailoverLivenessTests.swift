@@ -192,13 +192,41 @@ private final class Failures {
 }
 
 @Suite struct FailoverLivenessTests {
-    @Test(.slow, arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 24 : 400) as ClosedRange<UInt64>)
+    @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 6 : 400) as ClosedRange<UInt64>)
     func everyShardWithACopyServesAgain(seed: UInt64) throws { try Failures(seed: seed).run() }
+
+    /// Two primaries and their replicas are isolated. The links between those hosts return last.
+    @Test(arguments: 1...(unsafe getenv("CORONET_LONG") == nil ? 3 : 100) as ClosedRange<UInt64>)
+    func allShardsServeSoonAfterTheNetworkIsRepaired(seed: UInt64) throws {
+        let scenario = ScaleScenario(nodes: 10, cores: 1, nodeTimeout: 15_000, seed: seed)
+        var random = SimulatedRandom(seed: seed)
+        try scenario.startFromFiles()
+        let simulation = scenario.simulation
+        let primaries = Array(scenario.primaries.shuffled(using: &random).prefix(2))
+        let replicas = simulation.running.filter { node in
+            primaries.contains { $0.me.id == node.me.primaryID }
+        }
+        let isolated = Set((primaries + replicas).map(\.ip))
+        for (alone, millis) in [(isolated, 16_500), (Set(replicas.map(\.ip)), 1000), ([], 1000), (nil, 0)] {
+            simulation.isCut = { one, other in
+                alone.map { !$0.isDisjoint(with: [one, other]) || isolated.isSuperset(of: [one, other]) }
+                    ?? false
+            }
+            // TCP would deliver what was sent meanwhile. Here it is lost, so those links begin anew.
+            for node in simulation.running {
+                for peer in node.machine.peers where peer.flags.isUnreachable {
+                    node.machine.close(peer.outbound)
+                }
+            }
+            try simulation.run(millis: Int64(millis + random.below(1000)))
+        }
+        try simulation.run(millis: 6000)
+        #expect(simulation.running.allSatisfy { $0.machine.isUp })
+    }
 
     /// Seed 64 isolates a replica just after FAIL, and 89 leaves two replicas of which one is fuller.
     @Test(
-        .slow,
-        arguments: unsafe getenv("CORONET_LONG") == nil ? Array<UInt64>(1...14) + [64, 89] : Array(1...1000))
+        arguments: unsafe getenv("CORONET_LONG") == nil ? Array<UInt64>(1...4) + [64, 89] : Array(1...1000))
     func aWorkingPrimaryKeepsItsWritesAndEveryOutageEnds(seed: UInt64) throws {
         try ShardUnderWrites(seed: seed).run()
     }

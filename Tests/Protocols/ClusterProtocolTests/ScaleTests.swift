@@ -6,7 +6,7 @@ import Wire
 
 /// `perf/cluster-scale` runs the same steps with 200 and 1,000 nodes. All times are simulated.
 @Suite struct ClusterScaleTests {
-    @Test(.slow) func thirtyTwoNodesRebalanceAndSurviveTheLossOfAZone() throws {
+    @Test func thirtyTwoNodesRebalanceAndSurviveTheLossOfAZone() throws {
         let scenario = ScaleScenario(nodes: 32, nodeTimeout: 2000, seed: 1)
         try scenario.startFromFiles()
         #expect(scenario.imbalance.node == 1 && scenario.imbalance.core == 1)

@@ -22,6 +22,8 @@ enum Switch: String, CaseIterable, Sendable {
     case longTransactions
     /// Another key group comes with the lowered limit, so the cores count their keys again while clients write.
     case recounts
+    /// The limits are hundreds of times the largest value, and a `Burst` presses against them.
+    case largeLimits
 
     static let drawnLast = allCases.drop { $0 != .loweredLimits }
     fileprivate static let delays: Set<Switch> = [
@@ -40,7 +42,7 @@ enum Switch: String, CaseIterable, Sendable {
             .repeatedKeys, .recounts:
             2
         case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies, .floods, .backgroundWrites,
-            .slowDisk:
+            .slowDisk, .largeLimits:
             3
         default: 4
         }
@@ -70,6 +72,10 @@ struct Scenario: Sendable, CustomStringConvertible {
         case .calm, .storedResults: return self[.memoryLimit] || self[.keyGroup]
         // Compressed fillers take less than the limit is lowered by.
         case .loweredLimits: return (self[.memoryLimit] || self[.keyGroup]) && !self[.compression]
+        // A group may exceed its limit while its keys are counted, and `WaitRecord` knows only the size of fillers.
+        case .largeLimits:
+            return (self[.memoryLimit] || self[.keyGroup]) && !self[.compression] && !self[.largeValues]
+                && !self[.calm] && !self[.recounts]
         case .recounts: return self[.loweredLimits] && self[.keyGroup]
         case .earlyWatches: return self[.transactions] && !self[.cluster]
         case .tokens: return !self[.twoDatabases] && !self[.largeReads]

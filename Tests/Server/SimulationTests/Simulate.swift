@@ -9,6 +9,7 @@ import Reactor
         var count = UInt64.max
         var goesOn = false
         var printsDigests = false
+        var printsSituations = false
         var shrinkSeconds = 30.0
         /// The switches that are on or off whatever the seed says.
         var (with, without) = (Set<Switch>(), Set<Switch>())
@@ -21,7 +22,7 @@ import Reactor
         guard let options = parse(Array(CommandLine.arguments.dropFirst())) else {
             print(
                 "usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on] [--digests]"
-                    + " [--with SWITCH]... [--without SWITCH]..."
+                    + " [--situations] [--with SWITCH]... [--without SWITCH]..."
             )
             exit(2)
         }
@@ -44,6 +45,10 @@ import Reactor
             }
             if name == "--digests" {
                 options.printsDigests = true
+                continue
+            }
+            if name == "--situations" {
+                options.printsSituations = true
                 continue
             }
             if name == "--with" || name == "--without" {
@@ -75,7 +80,10 @@ import Reactor
             unsafe crashNote = Array("\nThe program has ended in: \(scenario)\n".utf8)
             (runs, requests) = (runs + 1, requests + scenario.requests)
             let digest = options.printsDigests ? Digest() : nil
-            let findings = Simulation.run(scenario, digest: digest)
+            let (findings, situations) = Simulation.outcome(of: scenario, digest: digest)
+            for (name, count) in situations where options.printsSituations {
+                print("seed \(scenario.seed), \(scenario.requests) requests, \(count) times: \(name)")
+            }
             if let digest { print("digest \(scenario.seed) \(digest.text)") }
             guard let finding = findings.first else { continue }
             failed += 1

@@ -7,7 +7,7 @@ import Wire
 extension Simulation {
     func judge() throws {
         try comeToRest()
-        history.check { try history.memory.judge(cores: scenario.cores, waitingBytes: waitingBytesMax) }
+        history.check { try history.memory.judgePeaks() }
         if scenario[.largeReads], history.evictionCount > 0 {
             history.report(Finding(.needlessEviction, "\(history.evictionCount) keys have gone"))
         }
@@ -28,6 +28,11 @@ extension Simulation {
 
     private func comeToRest() throws {
         if scenario[.aofStarts], !isAOFOn { try ask(admin, startAOF()) }
+        var limits = (history.memory.limit, history.memory.groupLimit)
+        if let lowering, lowering.request.replies.last?.text == "OK" { limits = lowering.limits }
+        if !scheduler.run(atMostMillis: 3000, until: { !history.memory.hasExcess(over: limits) }) {
+            history.report(Finding(.excess, "the limits are \(limits)\(standstill)"))
+        }
         // Nothing is evicted or expires from here on, so that the copies can catch up.
         history.memory.isOver = true
         for client in clients { client.readsAt = .past }

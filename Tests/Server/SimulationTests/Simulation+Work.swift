@@ -6,7 +6,7 @@ import Wire
 // What clients and disturbances do between the turns of the cores.
 extension Simulation {
     func work() throws {
-        (waitingBytesMax, lastAnswer) = (0, (scheduler.monotonic, scheduler.turns))
+        lastAnswer = (scheduler.monotonic, scheduler.turns)
         requestsLeft = scenario.requests
         // A core that sleeps from here on has keys too.
         for cpu in primary.cpus where cpu.core.state.lending.isHome {
@@ -47,8 +47,9 @@ extension Simulation {
         request.client = client
         history.noteSent(request)
         if case .message = request.form { messages[request.wire[0][2]] = request }
-        waitingBytes += request.byteCount
-        waitingBytesMax = max(waitingBytesMax, waitingBytes)
+        noteSituation(
+            "CLIENT REPLY drops a reply with a large value",
+            if: request.onlyReply != nil && scenario[.largeReads])
         client.send(request)
     }
 
@@ -71,8 +72,7 @@ extension Simulation {
             }
             plan(client.sendsAt)
         }
-        if requestsLeft < scenario.requests * 7 / 8, let (request, limits) = lowering.take() {
-            history.memory.lowered = limits
+        if requestsLeft < scenario.requests * 7 / 8, let request = lowering?.request, request.client == nil {
             send(request, by: admin)
         }
         if nextDisturbance <= now { disturb() }
@@ -90,6 +90,7 @@ extension Simulation {
             }
             if let read = generator.readBack(history) { send(read, by: client) }
         }
+        for request in burst?.pipeline(&random) ?? [] { send(request, by: client) }
         if scenario[.tokens] { send(tokens.request(for: client, &random), by: client) }
         if let watch = generator.earlyWatch(for: client) { send(watch, by: client) }
         client.sendsAt = scheduler.monotonic.advanced(byMicros: UInt64(random.below(pauseMicrosMax)))
@@ -107,7 +108,6 @@ extension Simulation {
             try client.receive { request in
                 history.noteAnswered(request)
                 lastAnswer = (scheduler.monotonic, scheduler.turns)
-                waitingBytes -= request.byteCount
                 if request.writes, scenario[.aof], !scenario[.rewrites] {
                     acknowledged.append(
                         (
@@ -151,6 +151,9 @@ extension Simulation {
             scheduler.setWallClock(
                 byNanos: Int64(random.pick([-3000, -900, -400, 400, 5000])) * 1_000_000
                     + Int64(random.below(1_000_000)))
+            noteSituation(
+                "the clock is set during CLIENT PAUSE",
+                if: primary.cpus.contains { !$0.isInTurn && $0.core.state.pause.isTimed })
             // Until then the judge allows both clocks.
             for client in workers where random.once(in: 2) { client.sendsAt = now.advanced(byMillis: 125) }
             pauseMicrosMax = max(pauseMicrosMax, 20_000)

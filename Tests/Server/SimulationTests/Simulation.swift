@@ -22,11 +22,10 @@ final class Simulation {
     var nextDisturbance = Instant.past
     var lastAnswer = (at: Instant.past, turn: 0)
     var (depthMax, pauseMicrosMax) = (1, 1)
-    /// The bytes of the unanswered requests, now and at most.
-    var (waitingBytes, waitingBytesMax) = (0, 0)
+    var burst: Burst?
     var tokens = Tokens()
     let policy: String
-    /// The request that lowers the limits, until it is sent.
+    /// The request that lowers the limits.
     var lowering: (request: Request, limits: (Int, Int))?
     var messages: [[UInt8]: Request] = [:]
     var files: [(name: String, files: DataFiles)] = []
@@ -39,9 +38,16 @@ final class Simulation {
     var admin: Client { clients[0] }
 
     /// Returns what the judge has found.
-    static func run(_ scenario: Scenario, digest: Digest? = nil) -> [Finding] {
+    static func run(_ scenario: Scenario) -> [Finding] { outcome(of: scenario).findings }
+
+    /// - Parameter doctor: changes the record before it is judged, to test the judge.
+    static func outcome(
+        of scenario: Scenario, digest: Digest? = nil, doctor: (Simulation) throws -> Void = { _ in }
+    )
+        -> (findings: [Finding], situations: [String: Int])
+    {
         let scheduler = Scheduler(seed: scenario.seed)
-        return ThreadTime.use(scheduler) {
+        let findings: [Finding] = ThreadTime.use(scheduler) {
             defer { (scheduler.actOutside, scheduler.afterTurn) = ({ nil }, { _ in }) }
             let simulation: Simulation
             do { simulation = try Simulation(scenario, scheduler, digest) } catch {
@@ -50,10 +56,12 @@ final class Simulation {
             simulation.history.check {
                 try simulation.prepare()
                 try simulation.work()
+                try doctor(simulation)
                 try simulation.judge()
             }
             return simulation.history.findings
         }
+        return (findings, scheduler.situations)
     }
 
     private init(_ scenario: Scenario, _ scheduler: Scheduler, _ digest: Digest?) throws {
@@ -101,8 +109,6 @@ final class Simulation {
         scheduler.afterTurn = { [unowned self] cpu in
             guard cpu.world === primary.world, cpu.core.state.lending.isHome else { return }
             history.noteEndOfTurn(of: cpu.index)
-            history.memory.noteClientBytes(
-                cpu.core.state.own.memory.clientBytes, of: cpu.index, at: scheduler.monotonic)
             history.sampleMemory(cpu.core.state.own.shard, of: cpu.index, before: nil)
             let bytes =
                 cpu.core.state.base.statistics.counters.bytesReceived
@@ -202,6 +208,7 @@ final class Simulation {
             }
             try ask(admin, Request("PING"))
         }
+        if scenario[.largeLimits] { try storeBallast() }
         if scenario[.readCopies] {
             for key in generator.hotKeys where !scenario[.largeReads] {
                 try ask(admin, generator.store(key, byteCount: 0, history))
@@ -218,10 +225,12 @@ final class Simulation {
         )
         defer { if bytesToLose > 0 { planLowering(by: bytesToLose) } }
         if scenario[.keyGroup] {
-            let bytes = random.pick([150_000, 300_000]) * scale + bytesToLose * 5 / 4
+            let ballast = burst == nil ? 0 : Burst.ballastCount * Burst.valueBytes
+            let bytes = random.pick([150_000, 300_000]) * scale + bytesToLose * 5 / 4 + ballast
             try require("CONFIG", "SET", "key-group", "strings s max \(bytes)")
-            history.memory.groupKeys = Set(
-                history.space.keys.indices.filter { history.space.keys[$0].name.starts(with: "s".utf8) })
+            try wait(for: "the count of the group's keys") { [self] in
+                burst == nil || primary.cpus.allSatisfy { !$0.core.state.own.shard.isRecountingGroups }
+            }
             history.memory.groupLimit = bytes
         }
         guard scenario[.memoryLimit] || scenario[.largeReads],
@@ -235,6 +244,18 @@ final class Simulation {
             : random.pick([20_000, 100_000, 400_000]) * scale
         try require("CONFIG", "SET", "maxmemory", "\(used + room)")
         history.memory.limit = used + room
+    }
+
+    private func storeBallast() throws {
+        let expires = random.once(in: 2)
+        for number in 0..<Burst.ballastCount {
+            send(Burst.store("sballast\(number)"), by: admin)
+            if expires { send(Request("EXPIRE", "sballast\(number)", "99999"), by: admin) }
+        }
+        try ask(admin, Request("PING"))
+        burst = Burst(&random)
+        history.memory.excessPercentMax = burst?.excessPercentMax
+        history.memory.canAlwaysEvict = policy.hasPrefix("allkeys")
     }
 
     private func planLowering(by bytes: Int) {

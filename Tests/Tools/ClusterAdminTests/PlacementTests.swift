@@ -25,7 +25,7 @@ import Testing
         return Double((loads.max() ?? 0) * loads.count) / 16384
     }
 
-    @Test(.slow, arguments: [1, 16, 32])
+    @Test(arguments: [1, 16, 32])
     func aMapOfRangesStaysOneWhileNodesJoin(cores: Int) {
         var slots = SlotPlacement(nodes(3, cores: cores), layout: .ranges).slots
         #expect(slots.joined().count == 3)

@@ -84,7 +84,7 @@ private func takeFrames(_ input: inout [UInt8]) throws -> [Reply] {
 }
 
 @Suite struct ProxyRetryTests {
-    @Test(.slow, arguments: UInt64(1)...30) func requestsToOneKeyRunInOrderAndWritesRunOnce(seed: UInt64)
+    @Test(arguments: UInt64(1)...30) func requestsToOneKeyRunInOrderAndWritesRunOnce(seed: UInt64)
         throws
     {
         let cluster = UnreliableCluster(seed: seed)
@@ -118,7 +118,7 @@ private func takeFrames(_ input: inout [UInt8]) throws -> [Reply] {
     }
 
     /// `{t}` keys share a slot, so a read of two of them is one request that overlaps the requests of both.
-    @Test(.slow, arguments: UInt64(1)...20) func readsOfSeveralKeysKeepTheirPlace(seed: UInt64) throws {
+    @Test(arguments: UInt64(1)...20) func readsOfSeveralKeysKeepTheirPlace(seed: UInt64) throws {
         let cluster = UnreliableCluster(seed: seed)
         let client = cluster.world.connect(core: 0)
         let plan = (0..<150).map { _ in

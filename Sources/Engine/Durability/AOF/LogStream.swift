@@ -87,7 +87,8 @@ public struct LogStream: Sendable {
     private var syncingRoomEnd: UInt64 = 0
     private var syncedRoomEnd: UInt64 = 0
     private var roomRetryAt: UInt64 = 0
-    private let reserveBytes: UInt64
+    /// With less room than this ahead of the records, `step` asks for more.
+    package var reserveBytes: UInt64
     private var writingTo: UInt64?
     private var isWritingDurably = false
     private var syncingTo: UInt64?

@@ -26,6 +26,9 @@ extension Shard {
     /// Bytes that have found no room since the last call: see `Arena.noteRefusal`.
     package mutating func takeRefusedBytes() -> Int { exchange(&arena.refusedBytes, with: 0) }
 
+    /// Whether anything has found no room since the last call.
+    package mutating func takeRefusal() -> Bool { exchange(&arena.hasRefused, with: false) }
+
     /// Whether so little address space is left that a write of ordinary size may soon be refused.
     package var isNearlyFull: Bool { arena.roomBytes < max(arena.limitBytes / 8, 4 << 20) }
 

@@ -38,6 +38,9 @@ extension Shard {
     /// A key that is watched as missing still has its expired entry. A write with an earlier time can reach that: one of the primary, or
     /// one after the clock was set back. Only the writes to an entry with a version are noticed.
     mutating func watchExpired(_ id: EntryID) {
+        #if DEBUG
+            witness?.willWatchExpired()
+        #endif
         if entry(id).header.isExpiring, version(of: id) == nil { endAbsence(of: id) }
     }
 

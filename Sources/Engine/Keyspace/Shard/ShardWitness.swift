@@ -5,6 +5,8 @@
         func willRun(_ command: WitnessedCommand, on shard: borrowing Shard)
         /// - Parameter deadline: nil if the key is evicted.
         func willRemove(_ key: [UInt8], in database: Int, deadline: UnixMillis?)
+        /// A key is watched as missing, while the shard still has its expired entry.
+        func willWatchExpired()
     }
 
     /// A command as a `ShardWitness` sees it.

@@ -54,6 +54,7 @@ extension Arena {
     /// Refusals add up to 1 MiB. One of more than 256 KiB does not count, because evicting small keys hardly ever leaves such a gap.
     @inline(never)
     package mutating func noteRefusal(of bytes: Int) {
+        hasRefused = true
         if bytes <= 256 << 10 { refusedBytes = min(refusedBytes + bytes, 1 << 20) }
     }
 

@@ -60,6 +60,8 @@ import Synchronization
     var surveyed: [Int: UInt32] = [:]
     /// Bytes that have found no room: see `noteRefusal`. Whoever makes room resets it.
     package var refusedBytes = 0
+    /// A block of any size has found no room. Whoever reports that resets it.
+    package var hasRefused = false
     /// Pages free in the arena but not given back to the kernel.
     var dirtyPages = 0
     /// The sizes of all pinned blocks, freed ones included.

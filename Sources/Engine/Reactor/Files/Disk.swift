@@ -28,6 +28,12 @@ public struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
     /// There is nothing of that name.
     public static var notFound: DiskError { DiskError(errno: ENOENT) }
 
+    /// The file system does not offer what was asked for, or not in that way. The disk itself is fine.
+    package var isUnsupported: Bool { [EINVAL, EOPNOTSUPP, ENOSYS, ESPIPE].contains(errno) }
+
+    /// Of opening or syncing a folder: its file system cannot do that, and nothing more can be done for its names.
+    package var rulesOutFolderSync: Bool { isUnsupported || errno == EBADF || errno == EISDIR }
+
     /// In words.
     public var description: String { errorName(errno) }
 }

@@ -19,6 +19,7 @@ public struct FileID: Equatable, Hashable, Sendable {
 /// An open file as other rings of the process can use it.
 public struct SharedFile: Sendable {
     let number: Int32
+    var isDirect = false
 }
 
 /// What a file is opened for.

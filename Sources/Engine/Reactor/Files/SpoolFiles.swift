@@ -70,6 +70,8 @@ package struct SpoolFiles: Sendable {
         guard unsafe unlink(path) == 0 else {
             let error = DiskError(errno: errno)
             _ = close(descriptor)
+            // Some file systems remove only closed files.
+            _ = unsafe unlink(path)
             throw error
         }
         return descriptor

@@ -178,16 +178,20 @@ public struct SystemDisk: Disk, Sendable {
     public func freeBytes(in folder: String) throws(DiskError) -> Int {
         var facts = statvfs()
         guard unsafe statvfs(folder, &facts) == 0 else { throw .current }
+        // A FUSE file system that does not know its size reports zeros.
+        guard facts.f_blocks > 0 else { throw DiskError(errno: ENOSYS) }
         return Int(clamping: facts.f_bavail.multipliedReportingOverflow(by: facts.f_frsize).partialValue)
     }
 
     /// fsync(2) of a folder.
     public func syncFolder(_ path: String) throws(DiskError) {
-        let folder = try open(path, O_RDONLY | O_DIRECTORY)
-        defer { _ = Glibc.close(folder) }
-        // Some file systems cannot sync a folder and say EINVAL: then there is nothing to be done for it.
-        guard fsync(folder) != 0, errno != EINVAL else { return }
-        throw .current
+        do throws(DiskError) {
+            let folder = try open(path, O_RDONLY | O_DIRECTORY)
+            defer { _ = Glibc.close(folder) }
+            guard fsync(folder) == 0 else { throw .current }
+        } catch {
+            guard error.rulesOutFolderSync else { throw error }
+        }
     }
 
     private func open(_ path: String, _ flags: Int32) throws(DiskError) -> Int32 {

@@ -12,6 +12,8 @@ struct OpenFile {
     var isDirect = false
     /// The descriptor belongs to another ring.
     var isBorrowed = false
+    /// Other rings may write to the descriptor until the process ends, so its number must not be reused when this ring goes.
+    var isShared = false
     /// Operations under way.
     var operations = 0
 }
@@ -29,6 +31,8 @@ struct FileOperation {
     var isDurable = false
     /// The bytes of this write leave the page cache.
     var isPassing = false
+    /// Its file bypassed the page cache when this write was submitted.
+    var isDirect = false
     var tag: UInt16 = 0
     /// 24 bits, never 0.
     var generation: UInt32 = 1
@@ -82,7 +86,9 @@ struct FileTable: ~Copyable {
         // A close that is under way may have run, and another thread may have the descriptor by now.
         let closing = Set(operations.filter { $0.isUsed && $0.kind == .close }.map { Int($0.file) })
         for (index, file) in files.enumerated()
-        where file.isUsed && file.descriptor >= 0 && !file.isBorrowed && !closing.contains(index) {
+        where file.isUsed && file.descriptor >= 0 && !file.isBorrowed && !file.isShared
+            && !closing.contains(index)
+        {
             _ = Glibc.close(file.descriptor)
         }
     }
@@ -99,6 +105,7 @@ struct FileTable: ~Copyable {
         files[Int(slot)].isClosing = false
         files[Int(slot)].isDirect = false
         files[Int(slot)].isBorrowed = false
+        files[Int(slot)].isShared = false
         files[Int(slot)].operations = 0
         return FileID(slot: slot, generation: files[Int(slot)].generation)
     }

@@ -161,7 +161,9 @@ extension IORing {
 
     /// The file's descriptor.
     public mutating func share(_ file: FileID) -> SharedFile? {
-        SharedFile(number: files.files[files.open(file)].descriptor)
+        let slot = files.open(file)
+        files.files[slot].isShared = true
+        return SharedFile(number: files.files[slot].descriptor, isDirect: files.files[slot].isDirect)
     }
 
     /// Enters another ring's descriptor into the table.
@@ -169,6 +171,7 @@ extension IORing {
         let file = files.insertFile()
         files.files[Int(file.slot)].descriptor = shared.number
         files.files[Int(file.slot)].isBorrowed = true
+        files.files[Int(file.slot)].isDirect = shared.isDirect
         return file
     }
 
@@ -307,7 +310,9 @@ extension IORing {
         if operation.kind == .write {
             if operation.registered >= 0 { counters.fixedWrites &+= 1 }
             if operation.isDurable { unsafe entry.pointee.rw_flags = Int32(coronet_write_dsync) }
-            let isPassing = operation.isPassing && !files.files[Int(operation.file)].isDirect
+            let isDirect = files.files[Int(operation.file)].isDirect
+            files.operations[Int(slot)].isDirect = isDirect
+            let isPassing = operation.isPassing && !isDirect
             if isPassing { unsafe entry.pointee.rw_flags = Int32(coronet_write_dontcache) }
         }
         unsafe entry.pointee.user_data = Self.token(.file, slot: slot, generation: operation.generation)
@@ -324,7 +329,7 @@ extension IORing {
         if result == -EINTR || result == -EAGAIN, operation.kind != .close {
             return submitFileOperation(slot)
         }
-        if result == -EINVAL, fallsBack(slot) { return submitFileOperation(slot) }
+        if result < 0, fallsBack(slot, after: DiskError(errno: -result)) { return submitFileOperation(slot) }
         if result == -EINVAL, operation.kind == .cut {
             // A kernel that does not cut files through the ring.
             let done = ftruncate(files.files[Int(operation.file)].descriptor, off_t(operation.offset))
@@ -345,14 +350,16 @@ extension IORing {
     }
 
     /// Whether what the kernel did not like is tried again through the page cache: an opening or a write past it.
-    private mutating func fallsBack(_ slot: UInt32) -> Bool {
+    private mutating func fallsBack(_ slot: UInt32, after error: DiskError) -> Bool {
+        guard error.isUnsupported else { return false }
         let operation = files.operations[Int(slot)]
         let file = Int(operation.file)
         if operation.kind == .open, operation.openFlags & directFlag != 0 {
             files.operations[Int(slot)].openFlags &= ~directFlag
             return true
         }
-        guard operation.kind == .write, files.files[file].isDirect else { return false }
+        // Several writes may be refused, and the first has changed the file already.
+        guard operation.isDirect else { return false }
         files.leaveDirect(file)
         return true
     }

@@ -103,10 +103,23 @@ struct MachineFacts {
 
     /// Whether the queues of this user's rings count against a locked-memory limit.
     var limitsRingMemory: Bool {
-        guard let version, version >= (6, 14), geteuid() != 0 else { return false }
+        guard let version, version >= (6, 14), !Self.mayLockAnyMemory else { return false }
         var limit = rlimit()
         return unsafe getrlimit(__rlimit_resource_t(__RLIMIT_MEMLOCK.rawValue), &limit) != 0
             || limit.rlim_cur != .max
+    }
+
+    /// Whether the process has CAP_IPC_LOCK. The kernel honours that only outside user namespaces, so a container's root may lack it.
+    static var mayLockAnyMemory: Bool {
+        let users = smallFile("/proc/self/uid_map")?.split(whereSeparator: \.isWhitespace)
+        guard users == nil || users == ["0", "0", "4294967295"],
+            let line = smallFile("/proc/self/status")?.split(separator: "\n").first(where: {
+                $0.hasPrefix("CapEff:\t")
+            }),
+            let capabilities = UInt64(line.dropFirst("CapEff:\t".count), radix: 16)
+        else { return false }
+        let ipcLock: UInt64 = 1 << 14
+        return capabilities & ipcLock != 0
     }
 
     static func read() -> MachineFacts {

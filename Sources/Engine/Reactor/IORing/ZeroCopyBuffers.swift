@@ -49,7 +49,7 @@ package final class ZeroCopyBuffers {
     package static func budget(ringCount: Int) -> Int {
         var limit = rlimit()
         let isKnown = unsafe getrlimit(__rlimit_resource_t(__RLIMIT_MEMLOCK.rawValue), &limit) == 0
-        guard isKnown, geteuid() != 0 else { return bytesMaxPerRing }
+        guard isKnown, !MachineFacts.mayLockAnyMemory else { return bytesMaxPerRing }
         return min(bytesMaxPerRing, Int(clamping: limit.rlim_cur) / 2 / ringCount)
     }
 

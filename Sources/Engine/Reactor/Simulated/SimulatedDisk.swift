@@ -40,6 +40,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
         var durable: [UInt8] = []
         var pending: [Change] = []
         var reservedEnd = 0
+        var openCount = 0
 
         var occupiedBytes: Int { max(current.count, reservedEnd) }
     }
@@ -59,6 +60,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     /// What goes wrong.
     public var faults = Faults()
+    package var missingFeatures: Set<FileFeature> = []
     private var names: [String: Content] = [:]
     private var durableNames: [String: Content] = [:]
     private var nameChanges: [NameChange] = []
@@ -135,6 +137,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     /// Cuts a file and syncs it.
     public func truncate(_ path: String, to size: Int) throws(DiskError) {
+        try require(.truncation)
         let content = try content(path)
         cut(content, to: size)
         try sync(content)
@@ -142,6 +145,11 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     /// Renames.
     public func rename(_ path: String, to newPath: String) throws(DiskError) {
+        if try content(path).openCount > 0 { try require(.renamingOpenFiles, else: EBUSY) }
+        if names[newPath]?.openCount ?? 0 > 0, missingFeatures.contains(.replacingOpenFiles) {
+            try remove(newPath)
+            throw DiskError(errno: EACCES)
+        }
         names[newPath] = try content(path)
         names[path] = nil
         nameChanges.append(.rename(path, newPath))
@@ -149,6 +157,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     /// Gives a file a second name.
     public func link(_ path: String, to newPath: String) throws(DiskError) {
+        try require(.hardLinks, else: EPERM)
         guard names[newPath] == nil else { throw DiskError(errno: EEXIST) }
         let content = try content(path)
         names[newPath] = content
@@ -170,10 +179,16 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     public func makeFolder(_ path: String) throws(DiskError) { folders.insert(path) }
 
     /// Nobody else is there.
-    public func claim(_ folder: String) throws(DiskError) -> FolderClaim { FolderClaim() }
+    public func claim(_ folder: String) throws(DiskError) -> FolderClaim {
+        try require(.locks, else: ENOLCK)
+        return FolderClaim()
+    }
 
     /// What the faults leave.
-    public func freeBytes(in folder: String) throws(DiskError) -> Int { faults.bytesFree ?? .max }
+    public func freeBytes(in folder: String) throws(DiskError) -> Int {
+        try require(.freeSpace)
+        return faults.bytesFree ?? .max
+    }
 
     /// Makes the names of a folder durable.
     public func syncFolder(_ path: String) throws(DiskError) {
@@ -205,6 +220,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
         for path in names.keys.sorted() {
             guard let content = names[path] else { continue }
             tear(content, &random)
+            content.openCount = 0
         }
     }
 
@@ -258,17 +274,28 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     func open(_ path: String, _ mode: FileMode) -> Result<Handle, DiskError> {
         let isThere = names[path] != nil
         if mode == .read, folders.contains(path) {
+            if missingFeatures.contains(.openingFolders) { return .failure(DiskError(errno: EISDIR)) }
             return .success(Handle(content: Content(), folder: path))
         }
         switch mode {
         case .read where !isThere: return .failure(DiskError(errno: ENOENT))
         case .create where isThere: return .failure(DiskError(errno: EEXIST))
-        default: return .success(Handle(content: open(path, emptied: mode == .replace)))
+        case .write where names[path]?.openCount ?? 0 > 0 && missingFeatures.contains(.secondWriter):
+            return .failure(DiskError(errno: EBUSY))
+        default:
+            let content = open(path, emptied: mode == .replace)
+            content.openCount += 1
+            return .success(Handle(content: content))
         }
     }
 
-    /// Writes what there is room for. How many bytes that was, or -ENOSPC.
+    func close(_ file: Handle) { file.content.openCount -= 1 }
+
+    /// Writes what there is room for. How many bytes that was, or a negative errno.
     func write(_ bytes: [UInt8], at offset: Int, to file: Handle) -> Int {
+        if offset != file.content.current.count, missingFeatures.contains(.randomWrites) {
+            return Int(-ESPIPE)
+        }
         let count = write(bytes, at: offset, to: file.content)
         return count == 0 && !bytes.isEmpty ? Int(-ENOSPC) : count
     }
@@ -279,6 +306,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     /// Makes the file reach to `end`. 0, or -ENOSPC and then it is what it was.
     func allocate(_ file: Handle, upTo end: Int) -> Int32 {
+        guard missingFeatures.isDisjoint(with: [.preallocation, .randomWrites]) else { return -EOPNOTSUPP }
         let growth = end - file.content.current.count
         guard growth > 0 else { return 0 }
         if let free = faults.bytesFree, free < growth { return -ENOSPC }
@@ -289,7 +317,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     /// Sets space aside without making the file longer. 0 or -ENOSPC.
     func reserve(_ file: Handle, upTo end: Int) -> Int32 {
         let growth = end - file.content.occupiedBytes
-        guard growth > 0 else { return 0 }
+        guard growth > 0, !missingFeatures.contains(.preallocation) else { return 0 }
         if let free = faults.bytesFree, free < growth { return -ENOSPC }
         faults.bytesFree? -= growth
         file.content.reservedEnd = end
@@ -301,6 +329,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     /// 0 or a negative errno.
     func sync(_ file: Handle) -> Int32 {
         do throws(DiskError) {
+            if file.folder != nil { try require(.syncingFolders, else: EBADF) }
             if let folder = file.folder { try syncFolder(folder) } else { try sync(file.content) }
             return 0
         } catch {
@@ -319,6 +348,10 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     // MARK: inside
+
+    private func require(_ feature: FileFeature, else errno: Int32 = EOPNOTSUPP) throws(DiskError) {
+        if missingFeatures.contains(feature) { throw DiskError(errno: errno) }
+    }
 
     private func content(_ path: String) throws(DiskError) -> Content {
         guard let content = names[path] else { throw DiskError(errno: ENOENT) }

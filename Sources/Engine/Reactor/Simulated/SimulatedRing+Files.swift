@@ -256,7 +256,7 @@ extension SimulatedRing {
                 unsafe memory.elementsEqual(bytes), "the bytes of a write changed while it was in flight")
             let count = world.disk.write(bytes, at: offset, to: handle)
             // A ring goes on after a short write until it fails.
-            if count < bytes.count { return (.fileWritten, -ENOSPC) }
+            if count < bytes.count { return (.fileWritten, count < 0 ? Int32(count) : -ENOSPC) }
             let synced = isDurable ? world.disk.syncLast(handle) : 0
             return (.fileWritten, synced < 0 ? synced : Int32(count))
         case .sync: return (.fileSynced, handle.map { world.disk.sync($0) } ?? -EBADF)
@@ -266,9 +266,12 @@ extension SimulatedRing {
             return (.fileAllocated, handle.map { world.disk.reserve($0, upTo: end) } ?? -EBADF)
         case .cut(let length):
             guard let handle else { return (.fileCut, -EBADF) }
+            if world.disk.missingFeatures.contains(.truncation) { return (.fileCut, -EOPNOTSUPP) }
             world.disk.cut(handle, to: length)
             return (.fileCut, 0)
-        case .close: return (.fileClosed, 0)
+        case .close:
+            if let handle { world.disk.close(handle) }
+            return (.fileClosed, 0)
         case .rename(let old, let new):
             return (.fileRenamed, -outcome { disk throws(DiskError) in try disk.rename(old, to: new) })
         case .remove(let path):

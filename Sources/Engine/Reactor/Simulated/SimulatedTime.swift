@@ -8,6 +8,8 @@
         func readCycles() -> UInt64
         var monotonic: Instant { get }
         var wallNanos: Int64 { get }
+        /// See `noteSituation`.
+        func note(situation: String)
     }
 
     /// The simulated time of the calling thread.

@@ -12,6 +12,8 @@ package struct HelloCommand {
         case stampede
         /// The greeting names the node, so that a client can tell whether an address still belongs to its cluster.
         case nodeID
+        /// A proxy is about to subscribe, and wants an error if the messages of other members would not reach this node.
+        case messages
         /// The command ends with this reply.
         case invalid(reply: [UInt8])
     }
@@ -65,6 +67,9 @@ package struct HelloCommand {
                 index += 1
             } else if option.spells("stampede") {
                 options.append(.stampede)
+                index += 1
+            } else if option.spells("messages") {
+                options.append(.messages)
                 index += 1
             } else if option.spells("nodeid") {
                 options.append(.nodeID)

@@ -59,6 +59,8 @@ struct NodeHealth {
                 ? probe.directoryRefusal.map { (false, "it cannot create files in dir (\($0))") } : nil
         case .memoryFull: memoryShortage
         case .keyGroupFull: groupShortage
+        case .coreFull: addressSpaceShortage
+        case .maxMemoryUnreachable: unreachableLimit
         case .memoryOvercommitted: overcommitment
         case .clientsFull: clientShortage
         case .tooFewReplicas: replicaShortage
@@ -144,6 +146,24 @@ struct NodeHealth {
             "its key group \(name) uses \(FixedText.size(used)) of its max of \(FixedText.size(limit)) and can evict nothing"
         let refuses = isPrimary && used > limit
         return (refuses, cause + (refuses ? ", so it refuses the group's writes with OOM" : ""))
+    }
+
+    private var addressSpaceShortage: Outcome {
+        let spaces = report.cores.map(\.addressSpace)
+        guard let space = spaces.first(where: \.isFull) ?? spaces.first(where: { $0.free < $0.limit / 4 })
+        else { return nil }
+        let cause =
+            "a core uses \(FixedText.size(space.limit - space.free)) of its shard-reserve of \(FixedText.size(space.limit))"
+        return (space.isFull, cause + (space.isFull ? ", and has refused a write with OOM" : ""))
+    }
+
+    private var unreachableLimit: Outcome {
+        // A core evicts from seven eighths of its address space on.
+        let most = report.sum(\.addressSpace.limit) / 8 * 7
+        guard most > 0, settings.maxMemoryBytes > most else { return nil }
+        return (
+            false, "maxmemory is above the \(FixedText.size(most)) that shard-reserve lets its cores hold"
+        )
     }
 
     private var overcommitment: Outcome {

@@ -77,6 +77,8 @@ package struct CoreReport: Sendable {
     package var exceededMillisNow: UInt64 = 0
     /// Nil if no write has lacked room under the present `maxmemory` and policy.
     package var lackedRoomMillisAgo: UInt64?
+    /// The `shard-reserve` in force, the part of it that is unused, and whether a write has lately found no room in it.
+    package var addressSpace = (limit: 0, free: 0, isFull: false)
     var items = ItemCounts()
 
     /// From the first core of a cluster node.

@@ -74,6 +74,7 @@ final class ClusterBus {
         machine = ClusterMachine(
             file, options: ClusterOptions(), random: ClusterContext.generator(seed: context.seed))
         apply(settings)
+        context.awaitsBus.store(machine.hasPeers, ordering: .relaxed)
     }
 
     /// A promotion or the deletion of keys is in progress.
@@ -126,7 +127,10 @@ final class ClusterBus {
         // The tick comes first: after a stall the machine must know of it before it trusts its own state.
         if now >= nextTick {
             nextTick = now.advanced(byMillis: UInt64(ClusterMachine.tickMillis))
-            if machine.hasStarted { machine.tick() }
+            if machine.hasStarted {
+                machine.tick()
+                context.awaitsBus.store(false, ordering: .relaxed)
+            }
             if context.isAskedToDepart.load(ordering: .relaxed) { machine.depart() }
             reportLinks()
             if machine.isAskedForCopy { actions.request(.describeCopy) }

@@ -58,7 +58,7 @@ extension CoreMemory {
 
     private func waste(in shard: borrowing Shard) -> CompactionPlan.Waste {
         let (limit, committed) = (settings.residentLimit, committedBytesOfAll(with: shard))
-        let lacksAddressSpace = headroom.isDoubled || shard.roomBytes < shard.limitBytes / 32
+        let lacksAddressSpace = shardIsFullUntil != nil || shard.roomBytes < shard.limitBytes / 32
         return CompactionPlan.Waste(
             bytes: shard.wastedBytes * coreCount, percent: shard.fragmentationPercent, hasLimit: limit > 0,
             isOverLimit: lacksAddressSpace

@@ -21,6 +21,9 @@ extension Evictor {
             survey.replace(core: id.index, keys: keys, sample: work.sample, at: moment.now)
             // A share that is too large is corrected by the core that cannot pay it. Without any share, nobody would be asked.
             guard isEvicting || shared.drawCore(0) == nil else { return }
+            noteSituation(
+                "a group gets a key to evict while it is below its limit",
+                if: !isEvicting && keys > 0 && scope != .all)
             if isEvicting, sharesHistory {
                 let newcomers = survey.newcomers
                 shared.history.setNewcomers(newcomers.count, of: newcomers.all)

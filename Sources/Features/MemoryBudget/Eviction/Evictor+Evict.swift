@@ -176,6 +176,12 @@ extension Evictor {
             if keys % EvictionWork.keysPerLook == 0, Cycles.now() &- began >= cycles { break }
         }
         let (freed, spent) = (max(0, before - used), Cycles.now() &- began)
+        noteSituation(
+            "the keys that could be evicted are locked",
+            if: hasLocks && keys == 0 && skipped > 0 && scope == .all)
+        noteSituation(
+            "a group's keys that could be evicted are locked",
+            if: hasLocks && keys == 0 && skipped > 0 && scope != .all)
         work.freedThisTurn += freed
         work.cyclesThisTurn &+= spent
         work.surveyed.evicted += keys

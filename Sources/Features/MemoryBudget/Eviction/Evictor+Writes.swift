@@ -70,6 +70,8 @@ extension Evictor {
             let cycles = unpaid <= brought && wanted <= Self.untimedBytesMax ? .max : slice
             let freed = evict(
                 atLeast: wanted, within: cycles, choice, from: &shard, locks: locks, at: moment.now)
+            noteSituation(
+                "a waiting write searches a group for rare keys", if: freed.isSearching && scope != .all)
             if freed.isExhausted, !othersHaveKeys { return refuse(at: moment.instant) }
             if freed.bytes < wanted { dealExcess(of: shard, at: moment.instant) }
         }

@@ -57,7 +57,7 @@ extension AOFFolder {
     }
 
     /// Whether the file is known not to exist. False after any other error.
-    private func isMissing(_ name: String) -> Bool {
+    func isMissing(_ name: String) -> Bool {
         do throws(DiskError) {
             _ = try disk.size(path(of: name))
             return false

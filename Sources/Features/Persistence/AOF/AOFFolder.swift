@@ -154,7 +154,15 @@ package final class AOFFolder: Sendable {
 
     /// Replaces the manifest on disk atomically and durably. If the directory's fsync fails, rolls back to `old`.
     private func store(_ manifest: LogManifest, insteadOf old: LogManifest) throws(DiskError) {
-        try replace(by: manifest)
+        do throws(DiskError) {
+            try replace(by: manifest)
+        } catch {
+            // On an SMB share a rename that fails can have removed its target.
+            if !old.files.isEmpty, isMissing(names.manifest), !isMissing(names.temporaryManifest) {
+                putBack(old)
+            }
+            throw error
+        }
         do throws(DiskError) {
             try disk.syncFolder(path)
         } catch {

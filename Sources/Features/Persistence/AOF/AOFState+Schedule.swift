@@ -37,7 +37,7 @@ extension AOFState {
     }
 
     /// Why an AOF of so many bytes is to be rewritten, as the end of a sentence; nil if it is not.
-    private mutating func reasonToRewrite(
+    private func reasonToRewrite(
         _ bytes: Int, dataBytes: Int, after seconds: Int64, secondsSinceDeletion sinceDeletion: Int64
     ) -> String? {
         if shared.isRewriteScheduled.load(ordering: .relaxed) { return "that was scheduled" }
@@ -49,8 +49,7 @@ extension AOFState {
         let generations = shared.folder.manifest.generationCount
         if generations > AOFFolder.generationsMax { return "of \(generations) generations of files" }
         let rule = RewriteRule(percentage: settings.rewritePercentage, bytesMin: settings.rewriteBytesMin)
-        let baseBytes = lastDeletion.startOfGrowth(
-            bytes: bytes, baseBytes: shared.statistics.baseBytes.load(ordering: .relaxed))
+        let baseBytes = shared.statistics.baseBytes.load(ordering: .relaxed)
         return rule.reason(
             bytes: bytes, baseBytes: baseBytes, dataBytes: dataBytes, after: seconds,
             secondsSinceDeletion: sinceDeletion)

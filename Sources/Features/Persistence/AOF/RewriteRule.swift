@@ -55,21 +55,10 @@ struct MassDeletion {
     private var second: Int64?
     private var flushCount: UInt64 = 0
     private var peakBytes = 0
-    private var hasNewFlush = false
-    /// The AOF's size at the first flush since the rewrite that left `baseBytes`. Later flushes do not count, so the AOF stays bounded.
-    private var atFlush: (bytes: Int, baseBytes: Int)?
-
-    /// The size from which the AOF's growth counts, so that the first writes after a flush cause no rewrite.
-    mutating func startOfGrowth(bytes: Int, baseBytes: Int) -> Int {
-        if atFlush?.baseBytes != baseBytes || bytes < atFlush?.bytes ?? 0 { atFlush = nil }
-        if exchange(&hasNewFlush, with: false), atFlush == nil { atFlush = (bytes, baseBytes) }
-        return max(baseBytes, atFlush?.bytes ?? 0)
-    }
 
     /// Takes the present figures, and returns the seconds since then.
     mutating func age(at now: Int64, dataBytes: Int, flushCount: UInt64) -> Int64 {
         let hasFlushed = exchange(&self.flushCount, with: flushCount) != flushCount
-        hasNewFlush = hasFlushed
         peakBytes = max(peakBytes, dataBytes)
         if let second, second <= now, !hasFlushed, dataBytes >= peakBytes / 4 * 3 { return now - second }
         (second, peakBytes) = (now, dataBytes)

@@ -8,6 +8,8 @@ enum SnapshotFile: Equatable {
     case requested
     case opening(FileID)
     case open(FileID)
+    /// It is complete, and gets its name once it is closed.
+    case closing(FileID)
 
     /// Nil unless it is open.
     var id: FileID? { if case .open(let id) = self { id } else { nil } }
@@ -19,7 +21,13 @@ enum SnapshotFile: Equatable {
 enum FileOperation {
     /// Has the core decide at once whether its thread uses SCHED_FIFO.
     case choosePriority
-    case open(path: String, FileMode, isDirect: Bool)
+    case create(SnapshotJob)
+    /// Lets the other cores `borrow` the first one's descriptor. Some file systems give each descriptor its own copy of a file, or let
+    /// only one write.
+    case share(SnapshotJob)
+    case borrow(SnapshotJob)
+    /// Truncates the empty file, to learn whether a preallocation could be cut off in the end.
+    case tryTruncating
     case write(SnapshotChunk, tag: UInt16)
     /// For `rdb-save-incremental-fsync`.
     case syncIncrementally
@@ -28,11 +36,12 @@ enum FileOperation {
     case allocate(end: Int, folder: String)
     case truncate(length: Int)
     case close(FileID)
-    /// Opens the file that the new one replaces. While it is open, the rename does not have to free its blocks.
-    case openOld(path: String)
+    case closeComplete(FileID)
     case rename(SnapshotJob)
     case openFolder(path: String)
     case syncFolder(FileID)
+    /// Keeps a complete snapshot that could not get its name, as `SnapshotJob.fallbackPath`.
+    case keep(SnapshotJob)
     /// Removes the file of a failed job.
     case remove(path: String)
     /// Removes an AOF file that the new base has replaced.

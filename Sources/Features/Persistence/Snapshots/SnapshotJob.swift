@@ -15,7 +15,7 @@ import Synchronization
 ///     ── one ordered step ──▶ begin the shard's snapshot: the snapshot point
 ///     write the header ─────▶ walk, encode, write chunks; writes first encode what they change
 ///          ◀── ended ──────── nothing left, all written
-///     write the end, sync, rename, sync the folder
+///     write the end, sync, close, rename, sync the folder
 package final class SnapshotJob: Sendable {
     /// The file until it is complete.
     let temporaryPath: String
@@ -23,6 +23,7 @@ package final class SnapshotJob: Sendable {
     let folder: String
     /// The final name.
     let path: String
+    var fallbackPath: String { path + ".new" }
     let options: SnapshotOptions
     let hasChecksum: Bool
     /// Whether it is written with O_DIRECT. For a large file that saves a copy, and the worker threads that the kernel needs for
@@ -43,6 +44,10 @@ package final class SnapshotJob: Sendable {
 
     /// Where the next chunk goes. 0 until the header has its place: no chunk is written before.
     let offset = Atomic<Int>(0)
+    let file = Mutex<SharedFile?>(nil)
+    let writtenBytes = Atomic<Int>(0)
+    /// The file system has refused a write beyond the end of the file, as mounts of object stores do.
+    let writesInOrder = Atomic<Bool>(false)
     let order = Mutex(SnapshotOutputOrder())
     /// Writes of all shards at the snapshot point.
     let changes = Atomic<UInt64>(0)

@@ -17,8 +17,9 @@ package struct SnapshotPoints: Sendable {
         switch operation {
         case .write, .allocate, .truncate: write
         case .syncIncrementally, .sync, .syncFolder: sync
-        case .rename, .remove, .removeReplaced: rename
-        case .open, .openOld, .openFolder, .close, .choosePriority, .registerBuffers, .keepBuffers,
+        case .rename, .keep, .remove, .removeReplaced: rename
+        case .create, .share, .borrow, .tryTruncating, .openFolder, .close, .closeComplete, .choosePriority,
+            .registerBuffers, .keepBuffers,
             .unregisterBuffers, .releaseChunk:
             nil
         }
@@ -28,7 +29,7 @@ package struct SnapshotPoints: Sendable {
     func end(_ event: Event) -> Event {
         let point: HoldPoint
         switch event.kind {
-        case .fileOpened, .fileWritten, .fileAllocated, .fileCut: point = write
+        case .fileOpened, .fileWritten, .fileAllocated, .fileCut, .fileClosed: point = write
         case .fileSynced: point = sync
         case .fileRenamed, .fileRemoved: point = rename
         default: return event

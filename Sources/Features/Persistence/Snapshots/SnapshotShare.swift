@@ -7,6 +7,9 @@ final class SnapshotShare {
     let encoder: SnapshotEncoder
     /// Chunks that the kernel is writing, by tag.
     var writing: [SnapshotChunk?] = Array(repeating: nil, count: SnapshotShare.writesMax)
+    /// The tags of those that the kernel has yet to get, and of those that it got before all earlier bytes were written.
+    private(set) var unsubmitted: [Int] = []
+    private var isAhead = Array(repeating: false, count: SnapshotShare.writesMax)
     var hasRegisteredBuffers = false
     /// The header has its place. Until then only writes encode something, and no chunk is written.
     var mayWalk = false
@@ -25,6 +28,8 @@ final class SnapshotShare {
     /// The end of the last preallocation, and whether it is under way.
     var allocatedTo = 0
     var isAllocating = false
+    /// The file may reach beyond its last chunk. A preallocation that lacked space may have succeeded in part.
+    var isPreallocated = false
     /// The core's count of requests at the last slice, and when it last changed.
     var requestsSeen: UInt64 = 0
     var lastRequestAt = Instant(nanoseconds: 0)
@@ -76,7 +81,7 @@ final class SnapshotShare {
     var freeTag: Int? { writing.firstIndex { $0 == nil } }
 
     /// Whether the kernel still works for this share.
-    var awaitsKernel: Bool { isSyncing || isAllocating || writing.contains { $0 != nil } }
+    var awaitsKernel: Bool { isSyncing || isAllocating || writing.count { $0 != nil } > unsubmitted.count }
 
     /// The pause after a slice, as a multiple of it.
     var restPerWork: UInt64 { job.pipe == nil ? Self.restPerWork : Self.restPerWorkOfSync }
@@ -98,6 +103,7 @@ final class SnapshotShare {
     func hasWork(at instant: Instant, isFileOpen: Bool) -> Bool {
         if job.isFailed.load(ordering: .relaxed) { return !isWalkDone || !awaitsKernel }
         guard mayWalk else { return false }
+        if unsubmitted.contains(where: maySubmit) { return true }
         let mayWrite = job.pipe != nil || isFileOpen && freeTag != nil
         if mayWrite, encoder.hasChunk, !isHeldUp { return true }
         return !isWalkDone && encoder.pendingBytes < SnapshotEncoder.walkLimit && instant >= restsUntil
@@ -116,9 +122,35 @@ final class SnapshotShare {
         return chunk
     }
 
+    func queue(_ chunk: SnapshotChunk, tag: Int) {
+        writing[tag] = chunk
+        unsubmitted.append(tag)
+    }
+
+    /// The next queued chunk that the file takes now.
+    func takeWrite() -> FileOperation? {
+        guard let place = unsubmitted.firstIndex(where: maySubmit) else { return nil }
+        let tag = unsubmitted.remove(at: place)
+        isAhead[tag] = !isNext(tag)
+        return writing[tag].map { .write($0, tag: UInt16(tag)) }
+    }
+
+    private func isNext(_ tag: Int) -> Bool {
+        writing[tag]?.offset ?? 0 <= job.writtenBytes.load(ordering: .acquiring)
+    }
+
+    private func maySubmit(_ tag: Int) -> Bool { !job.writesInOrder.load(ordering: .relaxed) || isNext(tag) }
+
     func chunkWritten(tag: UInt16, failure: Int32) {
         guard let chunk = writing[Int(tag)].take() else { return }
-        if failure != 0 { job.fail("write", DiskError(errno: failure)) }
+        if failure == 0 {
+            job.writtenBytes.add(chunk.content.bytes.count, ordering: .releasing)
+        } else if isAhead[Int(tag)], DiskError(errno: failure).isUnsupported {
+            job.writesInOrder.store(true, ordering: .relaxed)
+            return queue(chunk, tag: Int(tag))
+        } else {
+            job.fail("write", DiskError(errno: failure))
+        }
         encoder.recycle(chunk)
     }
 }

@@ -4,7 +4,8 @@ import Hooks
 import Reactor
 
 // From the last bytes of a job's file to its final name. On the first core. Each operation begins when the one before has ended:
-// write the end, truncate, sync, open the old file, rename, sync the folder, and for an AOF base replace the manifest.
+// write the end, truncate, sync, close, rename, sync the folder, and for an AOF base replace the manifest. Neither the old file nor the
+// new one is open during the rename, which SMB would refuse.
 extension Snapshots {
     /// A core has finished its share. After the last one the file gets its end, or the job its failure.
     mutating func shareEnded(of job: SnapshotJob, at moment: Moment) {
@@ -21,15 +22,16 @@ extension Snapshots {
 
     /// The last write, the truncation or the final sync of the job's file has ended.
     mutating func finishFile(after event: Event, at moment: Moment) {
-        guard let job = coordinator.job else { return }
+        guard let job = coordinator.job, let id = file.id else { return }
         let (step, next): (String, FileOperation)
         switch event.kind {
         case .fileWritten:
             coordinator.lastChunk = nil
-            // A file that is written directly has been preallocated beyond its end.
-            (step, next) = ("write", job.isDirect ? .truncate(length: job.length) : .sync)
+            (step, next) = ("write", share?.isPreallocated == true ? .truncate(length: job.length) : .sync)
         case .fileCut: (step, next) = ("truncating the file", .sync)
-        default: (step, next) = ("sync", .openOld(path: job.path))
+        default:
+            (step, next) = ("sync", .closeComplete(id))
+            if event.failure == 0 { file = .closing(id) }
         }
         guard event.failure != 0 else { return operations.append(next) }
         job.fail(step, DiskError(errno: event.failure))
@@ -40,13 +42,26 @@ extension Snapshots {
     mutating func nameFile(after event: Event, at moment: Moment) {
         guard let job = coordinator.job else { return }
         func failure(_ step: String) -> SnapshotJob.Failure { .init(step, DiskError(errno: event.failure)) }
+        let isFolderDone = event.failure == 0 || DiskError(errno: event.failure).rulesOutFolderSync
         switch event.kind {
-        case .fileOpened where event.file == coordinator.oldFile:
-            // There may be no old file.
-            if event.failure != 0 { coordinator.oldFile = nil }
-            operations.append(.rename(job))
+        case .fileClosed:
+            file = .closed
+            guard event.failure != 0 else { return operations.append(.rename(job)) }
+            committed(job, failure: failure("closing the temporary file"), at: moment)
+        case .fileRenamed where coordinator.isRenameRefused:
+            if event.failure == 0 {
+                logger.warning(
+                    "the new snapshot is kept as \(job.fallbackPath): if \(job.path) is missing, give it that name"
+                )
+            }
+            endJob(job, at: moment)
         case .fileRenamed where event.failure != 0:
-            committed(job, failure: failure("renaming the temporary file"), at: moment)
+            job.fail(failure("renaming the temporary file"))
+            // If another program has the old snapshot open, Linux's SMB client removes it and then reports one of these.
+            coordinator.isRenameRefused =
+                job.rewrite == nil && job.sync == nil
+                && [EACCES, EBUSY, EEXIST, ENOENT].contains(event.failure)
+            if coordinator.isRenameRefused { operations.append(.keep(job)) } else { endJob(job, at: moment) }
         case .fileRenamed:
             coordinator.isRenamed = true
             if job.rewrite != nil {
@@ -55,12 +70,10 @@ extension Snapshots {
             operations.append(.openFolder(path: job.folder))
         case .fileOpened where event.failure != 0:
             coordinator.folder = nil
-            committed(job, failure: failure("opening \(job.folder)"), at: moment)
+            committed(job, failure: isFolderDone ? nil : failure("opening \(job.folder)"), at: moment)
         case .fileOpened: operations.append(.syncFolder(event.file))
         case .fileSynced:
-            // File systems that cannot sync a folder say EINVAL, and nothing more can be done there.
-            let isGood = event.failure == 0 || event.failure == EINVAL
-            committed(job, failure: isGood ? nil : failure("sync of \(job.folder)"), at: moment)
+            committed(job, failure: isFolderDone ? nil : failure("sync of \(job.folder)"), at: moment)
         default: break
         }
     }
@@ -83,13 +96,11 @@ extension Snapshots {
         }
     }
 
-    /// Closes the old file and the folder, and removes the AOF files that a new base has replaced.
+    /// Closes the folder, and removes the AOF files that a new base has replaced.
     private mutating func closeCommitted(
         _ job: SnapshotJob, removing replaced: [String] = [], at moment: Moment
     ) {
-        for case let file? in [coordinator.oldFile.take(), coordinator.folder.take()] {
-            operations.append(.close(file))
-        }
+        if let folder = coordinator.folder.take() { operations.append(.close(folder)) }
         if replaced.isEmpty { return endJob(job, at: moment) }
         // Removing gigabytes takes time, which the kernel spends and not this core.
         for path in replaced { operations.append(.removeReplaced(path: path)) }

@@ -8,7 +8,9 @@ extension Snapshots {
     package mutating func endJob(_ job: SnapshotJob, at moment: Moment) {
         closeFile()
         share = nil
-        if job.failure == nil || job.pipe != nil { return conclude(job, at: moment) }
+        if job.failure == nil || job.pipe != nil || coordinator.isRenameRefused {
+            return conclude(job, at: moment)
+        }
         operations.append(.remove(path: isUnlistedBase(job) ? job.path : job.temporaryPath))
     }
 

@@ -136,7 +136,7 @@ extension Snapshots {
             settings: settings, isInBackground: isInBackground, startedAt: moment.instant,
             dataBytes: totals.usedBytes, names: names, rewrite: rewrite, sync: sync)
         coordinator.job = job
-        coordinator.isRenamed = false
+        (coordinator.isRenamed, coordinator.isRenameRefused, coordinator.preallocates) = (false, false, false)
         coordinator.nextProgressSeconds = SnapshotCoordinator.progressIntervalSeconds
         status.isUnderWay.store(true, ordering: .relaxed)
         status.keysDone.store(0, ordering: .relaxed)
@@ -147,7 +147,10 @@ extension Snapshots {
     }
 
     /// Creates the job's temporary file. The snapshot point follows when it is open.
-    package mutating func createFile(of job: SnapshotJob) { openFile(of: job, .replace) }
+    package mutating func createFile(of job: SnapshotJob) {
+        file = .requested
+        operations.append(.create(job))
+    }
 
     /// Has all shards begin their share of the job at one point in the order of writes.
     mutating func fixSnapshotPoint(of job: SnapshotJob) {

@@ -5,11 +5,6 @@ import Reactor
 
 // File operations out, file events in.
 extension Snapshots {
-    mutating func openFile(of job: SnapshotJob, _ mode: FileMode) {
-        file = .requested
-        operations.append(.open(path: job.temporaryPath, mode, isDirect: job.isDirect))
-    }
-
     mutating func closeFile() {
         guard let id = file.id else { return }
         operations.append(.close(id))
@@ -43,8 +38,21 @@ extension Snapshots {
     ) {
         switch operation {
         case .choosePriority: break
-        case .open(let path, let mode, let isDirect):
-            file = .opening(open(path, mode, isDirect: isDirect, on: &ring))
+        case .create(let job):
+            file = .opening(open(job.temporaryPath, .replace, isDirect: job.isDirect, on: &ring))
+        case .share(let job):
+            guard let id = file.id else { return }
+            let shared = ring.share(id)
+            precondition(shared != nil || coreCount == 1, "the rings of a node share files")
+            job.file.withLock { $0 = shared }
+        case .borrow(let job):
+            // The first core may still be in the turn at whose end it shares the file.
+            guard let shared = job.file.withLock({ $0 }) else { return operations.append(operation) }
+            file = .open(ring.borrow(shared))
+        case .tryTruncating:
+            guard let id = file.id else { return }
+            status.points.write.beginOperation()
+            ring.cut(id, to: 0)
         case .write(let chunk, let tag):
             guard let id = openFile(for: operation) else { return }
             // The share or the coordinator keeps the chunk, unchanged, until the event.
@@ -60,7 +68,10 @@ extension Snapshots {
         case .allocate(let end, let folder): allocate(upTo: end, in: folder, on: &ring)
         case .truncate(let length): if let id = openFile(for: operation) { ring.cut(id, to: Int64(length)) }
         case .close(let id): ring.closeFile(id)
-        case .openOld(let path): coordinator.oldFile = open(path, .read, on: &ring)
+        case .closeComplete(let id):
+            status.points.write.beginOperation()
+            ring.closeFile(id)
+        case .keep(let job): coordinator.naming = ring.renameFile(job.temporaryPath, to: job.fallbackPath)
         case .rename(let job):
             coordinator.namingBegan = Cycles.now()
             // A rename that is to fail must not happen.
@@ -140,7 +151,7 @@ extension Snapshots {
     package mutating func handle(_ event: Event, at moment: Moment) {
         let id = event.file
         guard
-            file == .opening(id) || id == file.id || id == coordinator.oldFile || id == coordinator.folder
+            file == .opening(id) || id == file.id || file == .closing(id) || id == coordinator.folder
                 || id == coordinator.naming || coordinator.removals[id] != nil
         else { return }
         handle(own: status.points.end(event), at: moment)
@@ -148,7 +159,7 @@ extension Snapshots {
 
     private mutating func handle(own event: Event, at moment: Moment) {
         if file == .opening(event.file) { return fileOpened(event.file, failure: event.failure, at: moment) }
-        if event.file == coordinator.oldFile || event.file == coordinator.folder {
+        if file == .closing(event.file) || event.file == coordinator.folder {
             return nameFile(after: event, at: moment)
         }
         if event.file == coordinator.naming {
@@ -166,24 +177,26 @@ extension Snapshots {
         case .fileSynced where event.tag == FileOperation.incrementalSyncTag:
             share?.isSyncing = false
             if event.failure != 0 { share?.job.fail("sync", DiskError(errno: event.failure)) }
-        case .fileAllocated: share?.isAllocating = false
+        case .fileAllocated:
+            share?.isAllocating = false
+            if !DiskError(errno: event.failure).isUnsupported { share?.isPreallocated = true }
+        case .fileCut where share == nil:
+            coordinator.preallocates = event.failure == 0
+            if let job = coordinator.job { fixSnapshotPoint(of: job) }
         case .fileWritten, .fileCut, .fileSynced: finishFile(after: event, at: moment)
         default: break
         }
     }
 
-    /// The job's file is open on this core, or could not be opened.
+    /// The first core has created the job's file, or has failed to.
     private mutating func fileOpened(_ id: FileID, failure: Int32, at moment: Moment) {
         file = failure == 0 ? .open(id) : .closed
-        guard let job = coordinator.job ?? share?.job else {
-            preconditionFailure("a core's share of a snapshot waits for its file")
-        }
-        if failure != 0 {
+        guard let job = coordinator.job else { preconditionFailure("a job waits for its file") }
+        guard failure == 0 else {
             job.fail("opening \(job.temporaryPath)", DiskError(errno: failure))
-            // If the first core cannot create the file, no share has begun.
-            if share == nil { endJob(job, at: moment) }
-        } else if core == .first, share == nil {
-            fixSnapshotPoint(of: job)
+            return endJob(job, at: moment)
         }
+        operations.append(.share(job))
+        if job.isDirect { operations.append(.tryTruncating) } else { fixSnapshotPoint(of: job) }
     }
 }

@@ -37,7 +37,9 @@ extension Snapshots {
         guard let share, share.job === job else { return }
         share.mayWalk = true
         // The first core has created the file.
-        if core != .first, job.pipe == nil { openFile(of: job, .write) }
+        guard core != .first, job.pipe == nil else { return }
+        file = .requested
+        operations.append(.borrow(job))
     }
 
     // MARK: A slice
@@ -65,7 +67,9 @@ extension Snapshots {
             if let pipe = share.job.pipe { send(share, to: pipe) } else if file.id != nil { write(share) }
         }
         // Nothing wakes a core when the output is free again.
-        if share.isHeldUp, share.isWalkDone || share.encoder.pendingBytes >= SnapshotEncoder.walkLimit {
+        if share.isHeldUp || !share.unsubmitted.isEmpty,
+            share.isWalkDone || share.encoder.pendingBytes >= SnapshotEncoder.walkLimit
+        {
             share.restsUntil = instant.advanced(byMillis: share.job.pipe == nil ? 1 : pollMillis)
         }
         updateCongestion(of: share, on: shard)
@@ -140,19 +144,19 @@ extension Snapshots {
             job.add(
                 SummedPiece(
                     offset: chunk.offset, length: chunk.content.bytes.count, sum: chunk.content.sum.value))
-            share.writing[tag] = chunk
+            share.queue(chunk, tag: tag)
             // Not before a chunk has its pages: the kernel takes a millisecond or two to fault them all in at once.
             if !share.hasRegisteredBuffers { operations.append(.registerBuffers(share.encoder)) }
             share.hasRegisteredBuffers = true
-            operations.append(.write(chunk, tag: UInt16(tag)))
         }
+        while let write = share.takeWrite() { operations.append(write) }
         guard core == .first else { return }
         let reached = job.offset.load(ordering: .relaxed)
         if job.syncsIncrementally, !share.isSyncing, reached - share.syncedTo >= SnapshotShare.syncStep {
             (share.syncedTo, share.isSyncing) = (reached, true)
             operations.append(.syncIncrementally)
         }
-        if job.isDirect, !share.isAllocating, !share.isWalkDone,
+        if coordinator.preallocates, !share.isAllocating, !share.isWalkDone,
             reached + SnapshotShare.allocationStep / 2 > share.allocatedTo
         {
             (share.allocatedTo, share.isAllocating) = (reached + SnapshotShare.allocationStep, true)
@@ -191,7 +195,10 @@ extension Snapshots {
     private mutating func endIfDone(_ share: SnapshotShare) {
         guard share.isWalkDone, !share.awaitsKernel, !file.isBeingOpened else { return }
         let job = share.job
-        guard job.isFailed.load(ordering: .acquiring) || share.encoder.pendingBytes == 0 else { return }
+        guard
+            job.isFailed.load(ordering: .acquiring)
+                || share.encoder.pendingBytes == 0 && share.unsubmitted.isEmpty
+        else { return }
         isWalking = false
         job.order.withLock { [core] in $0.finish(core: core.index) }
         setCongested(false, share)

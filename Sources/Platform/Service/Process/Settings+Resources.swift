@@ -39,13 +39,15 @@ extension Settings {
         return configuration
     }
 
-    /// What each core's shard may hold. By default what small handles reach, less what a start may need; more, and larger
-    /// handles, where a core's part of `maxmemory` needs it.
+    /// What each core's shard may hold. By default that is at least four times its part of `maxmemory`: when the sizes of values change,
+    /// evicting the old ones leaves gaps that are too short for the new. It gets all that handles of the needed size reach, less what a
+    /// start may need.
     package func shardBytesMax(coreCount: Int) -> UInt64 {
         if shardReserveBytes > 0 { return max(shardReserveBytes, 1 << 20) }
         let most: UInt64 = 256 << 30
         let share = min(most, maxMemoryBytes / UInt64(coreCount))
-        return share <= 24 << 30 ? 30 << 30 : min(share / 2 * 3, most)
+        let sizes: [UInt64] = [30 << 30, 60 << 30, 120 << 30]
+        return sizes.first { $0 >= 4 * share } ?? min(max(240 << 30, share / 2 * 3), most)
     }
 
     /// Address space that each core reserves for its shard; it costs nothing until it is used. Twice what the shard may hold, as

@@ -91,14 +91,20 @@ extension ClusterMachine {
         changed()
     }
 
-    /// The member has answered. A failed primary stays failed for the time of an election, unless it says that it serves again. A replica
-    /// that has reached it all along learns nothing from that, since the primary may not know yet that it is cut off.
-    func clearFailure(of member: Member, isServing: Bool) {
+    /// The member has answered. A failed primary stays failed for the time of an election, unless it says that it serves again, or
+    /// `isBack`. Voters elect nobody in place of such a one, and two of them that each saw the other as failed would never serve.
+    ///
+    /// Its own replica waits until it serves, since the majority may still be cut off from it. One that has reached it all along learns
+    /// nothing even from that, since the primary may not know yet that it is cut off.
+    func clearFailure(of member: Member, after answer: BusMessage) {
         if member.flags.remove(.suspected) != nil { lastCensus = nil }
         guard member.hasFailed else { return }
-        let isNews = member.id != myself.primaryID || age(member.answersSince) <= age(member.failedAt)
+        let hasReturned =
+            member.id == myself.primaryID
+            ? !answer.isClusterDown && age(member.answersSince) <= age(member.failedAt)
+            : !answer.isClusterDown || isBack(member)
         guard
-            !member.isVoter || isServing && isNews || replicas(of: member).isEmpty
+            !member.isVoter || hasReturned && !answer.stopsWithData || replicas(of: member).isEmpty
                 || age(member.failedAt) > electionTimeout
         else { return }
         member.flags.remove(.failed)

@@ -71,7 +71,9 @@ extension ClusterMachine {
         }
         (member.pingSentAt, member.pongReceivedAt) = (nil, now)
         member.answersSince = member.answersSince ?? now
-        clearFailure(of: member, isServing: !message.isClusterDown && !message.stopsWithData)
+        (member.isCoronet, member.hasLostData) = (message.isCoronet, message.hasLostData)
+        member.restartFlags = message.restartFlags
+        clearFailure(of: member, after: message)
         return true
     }
 

@@ -103,6 +103,7 @@ package final class ClusterMachine {
 
     package var id: NodeID { myself.id }
     package var fileText: String { config.text }
+    package var hasPeers: Bool { members.count > 1 }
     package var hasStarted: Bool { tickedAt != nil }
 
     /// Whether a full sync from this node could replace a replica's data with less. A node without peers or slots may be a

@@ -86,6 +86,8 @@ extension CoreBase {
     func settleTime(of step: Step) {
         guard !step.isTimed else { return }
         let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) { max($0, $1.looked) }
+        noteSituation(
+            "a step gets its time in a wave from before the clock was set back", if: now > clock.present)
         let isLate = latestTime > earliest && !step.isDoneInFirstPhase
         fixTime(of: step, at: isLate && mayCatchUp(step) ? latestTime : earliest)
     }

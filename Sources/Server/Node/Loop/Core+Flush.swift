@@ -110,6 +110,9 @@ extension Core where Ring: ~Copyable {
         if !state.base.outbox.isEmpty || state.base.office.needsFence {
             postMail()
         } else {
+            noteSituation(
+                "the last requests behind a step run in a turn without mail",
+                if: state.base.office.hasWaitingAtGate && !state.own.locks.hasWaitingAtGate)
             state.own.noteGate(&state.base)
         }
     }

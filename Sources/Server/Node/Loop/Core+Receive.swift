@@ -86,6 +86,7 @@ extension Core where Ring: ~Copyable {
             if count < 0 { state.lost(socket, whileSending: false, errno: Int32(-count)) }
             guard count > 0, state.noteReceived(socket, bytes: count) else { return }
             state.clients.connections[index].flags.insert(.receivesBulk)
+            noteSituation("mail has come while a large request was received", if: !state.base.office.isEmpty)
             // These bytes may have been sent after the turn began, by a client that knows of mail which has come since.
             state.drainOlderMail()
             guard state.clients.isCurrent(socket) else { return }

@@ -41,6 +41,7 @@ extension ShardOwner {
         }
         guard !base.conditions.contains(.loading), !mode.keepsAllKeys else { return nil }
         guard memory.isCopying(at: base.instant) else { return .ahead }
+        noteSituation("a group is full just after a RESTORE", if: shard.isGroupStrained)
         // No core can tell that compression is done: another may not have had its turn yet.
         return compression.isInUse ? .onDemand : .atLimit
     }
@@ -57,6 +58,7 @@ extension ShardOwner {
     /// Once a millisecond, whether or not the feature is in use.
     mutating func limitSpareMemory(_ mode: NodeMode, _ base: inout CoreBase) {
         memory.limitSpareMemory(of: &shard)
+        memory.followRefusals(of: &shard, at: base.instant)
         let limit = mode.configuredMaxMemory
         base.outbox.pooledBytesMax = limit > 0 ? max(64 << 10, limit / 64 / base.coreCount) : .max
         if memory.isCompactionDue(at: base.instant) { base.active.insert(.memory) }

@@ -41,6 +41,8 @@ extension CoreState {
             case .scriptErrors: clients.connections[index].flags.insert(.marksScriptErrors)
             case .shared: clients.connections[index].flags.insert(.shared)
             case .stampede: clients.connections[index].flags.insert(.takesMissReports)
+            case .messages:
+                if base.node.awaitsBus { return clients.connections[index].reply.error(Refusal.loading) }
             case .invalid(let reply): return clients.connections[index].reply.raw(reply.span.raw)
             }
         }

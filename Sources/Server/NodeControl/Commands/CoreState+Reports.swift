@@ -208,6 +208,7 @@ extension CoreState {
         report.compactionMillisNow = budget.compactionMillisNow
         (report.exceededMillis, report.exceededMillisNow) = (budget.exceededMillis, budget.exceededMillisNow)
         report.lackedRoomMillisAgo = budget.lackedRoomMillisAgo
+        report.addressSpace = (own.shard.limitBytes, own.shard.roomBytes, own.memory.shardIsFullUntil != nil)
         report.idleMigrationLinks = migration.idleLinkCount
         report.cluster = cluster.report()
         return CoreAnswer(

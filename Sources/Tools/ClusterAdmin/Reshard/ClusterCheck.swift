@@ -16,7 +16,7 @@ package struct ClusterCheck {
         let totalWeight = primaries.reduce(0) { $0 + $1.capacity.weight }
         var status = survey.status
         status.compareMembers(client: client)
-        outages = status.outages
+        outages = try status.advice(client: client)
         (problems, warnings) = (
             status.allProblems, status.warnings + (try Self.adviceOnMap(of: survey, client: client))
         )

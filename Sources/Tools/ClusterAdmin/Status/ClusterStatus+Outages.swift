@@ -8,8 +8,6 @@ extension ClusterStatus {
         var commands: [(node: NodeAddress, words: [String])] = []
     }
 
-    var outages: [Outage] { entries.compactMap(outage) + [unownedSlots].compactMap { $0 } }
-
     func outage(of primary: Entry) -> Outage? {
         guard !primary.member.slots.isEmpty else { return nil }
         let shard = "the shard of \(primary.member.address) (\(counted(primary.member.slotCount, "slot")))"
@@ -20,10 +18,11 @@ extension ClusterStatus {
             let best = Self.fullest(of: replicas)
         {
             let option = best.state.isCoronet ? "FORCE" : "TAKEOVER"
+            // No command is offered, since it would destroy writes that a live node has.
             return Outage(
                 text:
-                    "\(shard) is not served while \(loading) that its replicas lack; wait for it, or send CLUSTER FAILOVER \(option) to one: \(HealthCondition.forcedFailoverRisk)",
-                commands: [(best.node, ["CLUSTER", "FAILOVER", option])])
+                    "\(shard) is not served while \(loading) that its replicas lack; wait for it, or send CLUSTER FAILOVER \(option) to \(best.node): \(HealthCondition.forcedFailoverRisk)"
+            )
         }
         // Only the primary itself knows why it answers and does not serve. Causes in other shards have their own lines.
         guard let state = primary.state, let cause = state.outageCause, cause.hasPrefix("it ") else {
@@ -56,7 +55,9 @@ extension ClusterStatus {
         return Outage(
             text:
                 "\(lead); repair the network; only if its links are gone for good, send CLUSTER FAILOVER FORCE to a replica: \(HealthCondition.forcedFailoverRisk)",
-            commands: [(best.node, ["CLUSTER", "FAILOVER", "FORCE"])])
+            commands: best.state.isLinkUp
+                && best.state.number("slave_repl_offset") ?? 0 >= state.number("master_repl_offset") ?? .max
+                ? [(best.node, ["CLUSTER", "FAILOVER", "FORCE"])] : [])
     }
 
     private func outage(of shard: String, without node: NodeAddress, _ replicas: [Entry]) -> Outage {
@@ -126,21 +127,11 @@ extension ClusterStatus {
     var unownedSlots: Outage? {
         let unassigned = Slot.count - view.members.reduce(0) { $0 + $1.slotCount }
         guard unassigned > 0 else { return nil }
-        var outage = Outage(text: "no node owns \(counted(unassigned, "slot"))")
-        let states = entries.compactMap(\.state)
-        // A member that does not answer may own them.
-        guard states.count == entries.count else { return outage }
-        let claimed = Set(states.flatMap(\.view.myself.slots).joined())
-        let free = (0..<Slot.count).filter { !claimed.contains($0) }
-        let takers = entries.filter {
-            $0.isPrimary && $0.state?.view.members.reduce(free.count) { $0 + $1.slotCount } == Slot.count
-        }
-        if !claimed.isEmpty, !free.isEmpty,
-            let taker = takers.min(by: { $0.member.slotCount < $1.member.slotCount })
-        {
-            outage.commands = [(taker.member.address, ["CLUSTER", "ADDSLOTSRANGE"] + free.rangeArguments)]
-        }
-        return outage
+        return Outage(
+            text:
+                "no node owns \(counted(unassigned, "slot")); if their primary was forgotten, bring it back with CLUSTER MEET; "
+                + "otherwise send CLUSTER ADDSLOTSRANGE to the primary that has their keys, or to any if none has"
+        )
     }
 }
 

@@ -92,6 +92,10 @@ final class Backend: Connection {
                 words: hello + (reportsMisses ? ["SHARED", "STAMPEDE"] : ["SHARED"]).map { Array($0.utf8) })
             handshakeReplies += 1
         }
+        if key.purpose == .subscriber {
+            output.append(words: hello + [Array("MESSAGES".utf8)])
+            handshakeReplies += 1
+        }
         // CLIENT TRACKING, which the router writes.
         if key.purpose == .tracking { handshakeReplies += 1 }
     }

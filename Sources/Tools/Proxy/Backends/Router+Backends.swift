@@ -65,7 +65,7 @@ extension Router {
                     endpoint, purpose == .subscriber ? .v2 : state.version, purpose, login, owner: client))
         }
         if state.scriptUse != nil, !state.prefersReplica {
-            return send(script: request, to: map.mainPorts[endpoint], as: login)
+            return send(script: request, to: endpoint, as: login)
         }
         let isApart = state.isRepeatable && !state.goesWithWrites
         let (purpose, lane): (Backend.Purpose, Int) =
@@ -77,13 +77,15 @@ extension Router {
     @inline(never)
     private func send(script request: Request, to endpoint: Int, as login: Login?) {
         let version = request.state.version
-        // Reads go on while the node holds writes.
-        let first = request.state.isRepeatable && !request.state.goesWithWrites ? Self.scriptLanesMax : 0
-        let backend = scriptLane(for: request) { lane in
-            let place = (endpoint * Self.sharedCount + 3 + first + lane) * 2 + (version == .v2 ? 0 : 1)
-            return sharedBackend(endpoint, version, .scripts, login, lane: first + lane, place: place)
+        let (main, first) = (map.mainPorts[endpoint], request.goesWithReads ? Self.scriptLanesMax : 0)
+        let hasCorePort = endpoint != main && request.state.destination == .slotOwner
+        let backend = scriptLane(for: request, hasCorePort: hasCorePort) { chosen in
+            let (port, lane) = chosen == Self.corePortLane ? (endpoint, 0) : (main, first + chosen)
+            let place = (port * Self.sharedCount + 3 + lane) * 2 + (version == .v2 ? 0 : 1)
+            return sharedBackend(port, version, .scripts, login, lane: lane, place: place)
         }
-        request.state.scriptLane = UInt8(backend.key.lane - first)
+        let isOnCorePort = hasCorePort && backend.endpoint.port == map.endpoints[endpoint].port
+        request.state.scriptLane = UInt8(isOnCorePort ? Self.corePortLane : backend.key.lane - first)
         send(request, over: backend)
     }
 
@@ -256,6 +258,9 @@ extension Router {
     private func continueHandshake(of backend: Backend, _ reply: RawSpan, error: String?) {
         if backend.awaitsSharedReply {
             backend.isCoronet = error == nil
+        } else if backend.key.purpose == .subscriber, backend.handshakeReplies == 1 {
+            // Any other error comes from a server that does not know the question.
+            if let error, error.hasPrefix("LOADING") { return close(backend, because: error) }
         } else if backend.greeting != nil, !backend.isIdentified {
             backend.isIdentified = true
             if let answer = try? Reply(reply), map.cluster.isStranger(greeting: answer) {
@@ -279,7 +284,11 @@ extension Router {
 
     private func match(_ reply: RawSpan, error: String?, from backend: Backend) {
         if backend.key.purpose == .hotKeys { return receiveHotKeyFrame(reply, error: error, from: backend) }
-        if backend.key.purpose == .subscriber, let owner = backend.owner, relay(reply, to: owner) { return }
+        if backend.key.purpose == .subscriber, let owner = backend.owner,
+            relay(reply, from: backend, to: owner)
+        {
+            return
+        }
         if backend.servesTracking, reply.byte(at: 0) == ReplyKind.push.rawValue {
             return receiveInvalidation(reply, from: backend)
         }

@@ -92,6 +92,7 @@ final class Client: Connection {
     /// Each subscription with the connections that carry it.
     var subscriptions: [Subscription: [Backend]] = [:]
     var shardSubscriptionCount = 0
+    var subscriptionMove: SubscriptionMove?
     /// Those of `subscriptions` that are not confirmed yet, and whether one of them has had a message.
     var newSubscriptions: (all: Set<Subscription>, hasMessage: Bool)?
     var ownBackends: [Backend] = []

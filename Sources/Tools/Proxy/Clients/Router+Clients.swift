@@ -52,7 +52,7 @@ extension Router {
 
     func releaseBackends(of client: Client) {
         (client.subscriptions, client.shardSubscriptionCount, client.watch) = ([:], 0, nil)
-        client.tracking = nil
+        (client.tracking, client.subscriptionMove) = (nil, nil)
         for backend in client.ownBackends { close(backend, because: "the client has left") }
     }
 

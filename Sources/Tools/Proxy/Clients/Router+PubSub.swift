@@ -31,6 +31,9 @@ struct Subscription: Hashable {
     var isNotification: Bool {
         kind != .shard && name.starts(with: "__key".utf8) || kind == .channel && name == HotKey.channel
     }
+
+    /// Whether every node gets its messages.
+    var crossesBus: Bool { kind != .shard && !isNotification }
 }
 
 // A subscriber has backend connections of its own, so nodes count it. If one is lost the client is disconnected:
@@ -122,6 +125,7 @@ extension Router {
     }
 
     private func remove(_ subscription: Subscription, from client: Client) -> [Request] {
+        if client.subscriptionMove?.sources[subscription] != nil { endMove(of: client, hasArrived: false) }
         guard let carriers = client.subscriptions.removeValue(forKey: subscription) else { return [] }
         if subscription.kind == .shard { client.shardSubscriptionCount -= 1 }
         return carriers.map { backend in
@@ -145,7 +149,7 @@ extension Router {
     }
 
     /// Handles a frame on a subscriber's connection. Returns false if it is the reply to a request.
-    func relay(_ frame: RawSpan, to client: Client) -> Bool {
+    func relay(_ frame: RawSpan, from backend: Backend, to client: Client) -> Bool {
         guard case .element(let header) = ReplyElement.read(frame, at: 0), header.kind == .array,
             case .element(let first) = ReplyElement.read(frame, at: header.end),
             case .element(let second) = ReplyElement.read(frame, at: first.end)
@@ -157,10 +161,14 @@ extension Router {
             close(client)
             return true
         }
+        client.subscriptionMove?.noteReply(type, for: name, from: backend)
         guard type.hasSuffix("message"), let kind = Subscription.Kind(rawValue: String(type.dropLast(7)))
         else { return false }
         let subscription = Subscription(kind: kind, name: name)
-        guard client.subscriptions[subscription] != nil, !client.isQuitting else { return true }
+        client.subscriptionMove?.noteMessage(frame, of: subscription, from: backend)
+        guard let carriers = client.subscriptions[subscription], !client.isQuitting,
+            carriers.isEmpty || carriers[0] === backend || !subscription.crossesBus
+        else { return true }
         if client.newSubscriptions?.all.contains(subscription) == true {
             client.newSubscriptions?.hasMessage = true
         }

@@ -2,23 +2,30 @@ import Reactor
 import Wire
 
 // A node answers the requests of a connection in order, so nothing behind an endless script gets even BUSY. Scripts therefore have
-// shared connections of their own, the lanes, and a lane that has stalled gets no more of them. Lanes lead to the main port, so that
-// their number does not grow with the cores.
+// shared connections of their own, the lanes, and a lane that has stalled gets no more of them. A core port has one lane.
+// The others lead to the main port, so that a stall adds only a few connections.
 extension Router {
     static let scriptLanesMax = 4
+    static let corePortLane = scriptLanesMax
     private static let stalledAfterNanos: UInt64 = 5_000_000
 
     /// The first lane that has not stalled, or else the last to have done so, which is most likely only waiting for another.
     /// - Parameter connection: Gives a lane's connection to the request's node, and makes it if there is none.
-    func scriptLane(for request: Request, connection: (_ lane: Int) -> Backend) -> Backend {
+    func scriptLane(for request: Request, hasCorePort: Bool, connection: (_ lane: Int) -> Backend) -> Backend
+    {
         // Only reads of one slot are under way together, and they must stay in order.
         if request.state.isRepeatable,
             let lane = request.client?.pending.first(where: {
                 $0 !== request && $0.state.scriptLane != nil && $0.state.slot == request.state.slot
                     && !$0.state.isDone
-            })?.state.scriptLane
+            })?.state.scriptLane, hasCorePort || lane != Self.corePortLane
         {
             return connection(Int(lane))
+        }
+        if hasCorePort, case let direct = connection(Self.corePortLane), !isStalled(direct),
+            direct.requests.first.map({ $0.goesWithReads == request.goesWithReads }) != false
+        {
+            return direct
         }
         var chosen = connection(0)
         let core = map.owner(of: request.state.slot).flatMap { map.mainPorts[$0] == $0 ? nil : $0 }
@@ -50,4 +57,9 @@ extension Router {
         request.state.started = now
         return true
     }
+}
+
+extension Request {
+    /// Reads share no lane with writes, so that they go on while the node holds those.
+    var goesWithReads: Bool { state.isRepeatable && !state.goesWithWrites }
 }

@@ -106,10 +106,14 @@ extension Router {
         // An earlier attempt has put the text in.
         guard Self.keyword(call[0]).hasPrefix("evalsha") else { return supplyNextScript(supply) }
         // The same call with an empty script tells whether the user may make it, since a node checks permissions first.
-        let probes = [call[0], name].map { [$0, Array(Backend.emptyScript.utf8)] + call[2...] }
+        var probes = [call[0], name].map { [$0, Array(Backend.emptyScript.utf8)] + call[2...] }
+        // A rule may allow just this digest. With an invalid number of keys, the script does not run.
+        probes.append([call[0], call[1], Array("-1".utf8)])
         ask(probes, for: supply, withOwnLogin: false, mayBeHeld: true) { [self] replies in
-            let (mayCall, maySendText) = (!Self.isDenial(replies[0]), !Self.isDenial(replies[1]))
-            guard mayCall, maySendText || need.isKept else { return supplyNextScript(supply) }
+            let maySendText = !replies[..<2].contains(where: Self.isDenial)
+            guard maySendText || need.isKept && !Self.isDenial(replies[2]) else {
+                return supplyNextScript(supply)
+            }
             if !supply.isGuess, awaitsDelivery(of: need.script, supply) {
                 return hold(supply.request, "\(supply.backend.endpoint) lacks the script")
             }

@@ -326,7 +326,7 @@ import Wire
         }
     }
 
-    @Test(.slow) func roomIsLinesThatNobodyTakesForRecords() {
+    @Test func roomIsLinesThatNobodyTakesForRecords() {
         for offset in Int64(0)..<200 where !LogRoom.isLineEnd(offset) {
             let room = Array(LogRoom.piece(at: offset))
             let lines = room.split(separator: 0x0A, omittingEmptySubsequences: false)

@@ -22,7 +22,7 @@ import Wire
         case none, change, changePages, expire, shrink, grow, overwrite, replace, remove, lease, flush
     }
 
-    @Test(.slow, arguments: Write.allCases, [0, 5])
+    @Test(arguments: Write.allCases, [0, 5])
     func aHugeStringIsSavedAsItWas(_ write: Write, afterSteps steps: Int) throws {
         var shard = makeShard()
         let (key, value) = (Self.key, noise(SnapshotEntry.hugeBytes + 100_000, seed: 1))
@@ -88,7 +88,7 @@ import Wire
         return image.kind == .list ? found : found.sorted()
     }
 
-    @Test(.slow, arguments: [ValueKind.list, .set, .sortedSet, .hash], [13, 5000, Int.max])
+    @Test(arguments: [ValueKind.list, .set, .sortedSet, .hash], [13, 5000, Int.max])
     func aCollectionIsLoadedInPiecesHoweverTheFileIsCut(_ kind: ValueKind, pieceMax: Int) throws {
         var source = makeShard()
         var target = makeShard()

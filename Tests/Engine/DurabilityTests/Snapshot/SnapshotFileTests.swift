@@ -18,7 +18,7 @@ import Wire
     }
 
     /// Written by so many cores, read by another number of them, in pieces of any size.
-    @Test(.slow, arguments: [(1, 3), (2, 1), (3, 2), (4, 4)]) func anyNumberOfCores(_ cores: (Int, Int))
+    @Test(arguments: [(1, 3), (2, 1), (3, 2), (4, 4)]) func anyNumberOfCores(_ cores: (Int, Int))
         throws
     {
         var dice = Dice(seed: 5)
@@ -107,7 +107,7 @@ import Wire
     }
 
     /// A thousand flipped bits: each is refused, or changes nothing.
-    @Test(.slow) func flippedBitsAreNoticed() throws {
+    @Test func flippedBitsAreNoticed() throws {
         var shard = makeShard()
         fill(&shard, keys: 200, dice: Dice(seed: 4))
         let file = snapshot([contents(&shard)], options: SnapshotOptions(), facts: [("redis-ver", "7.0.15")])

@@ -85,7 +85,7 @@ import Wire
     }
 
     /// The sum at the end finds every changed byte, and that it is there itself: a lost end.
-    @Test(.slow) func aDamagedBaseIsFound() {
+    @Test func aDamagedBaseIsFound() {
         var shard = makeShard()
         fill(&shard, keys: 50, dice: Dice(seed: 8))
         let file = base(of: &shard)

@@ -50,7 +50,7 @@ import Testing
         return shard.store(&value, key.raw, shard.hash(key.raw), expiry: nil, at: start)
     }
 
-    @Test(.slow, arguments: kinds, Order.allCases)
+    @Test(arguments: kinds, Order.allCases)
     func batchesAreMergedInAnyOrder(_ kind: ValueKind, _ order: Order) throws {
         for (batch, longEvery) in [(3, 50), (200, 50), (200, .max), (1500, 400), (1500, .max)] {
             var shard = makeGroupedShard()

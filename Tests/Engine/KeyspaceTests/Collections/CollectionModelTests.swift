@@ -55,7 +55,7 @@ import Testing
         }
     }
 
-    @Test(.slow, arguments: collectionKinds, [40, 6000])
+    @Test(arguments: collectionKinds, [40, 6000])
     func agreesWithTheModel(_ kind: ValueKind, keyCount: Int) throws {
         var model = Model(kind: kind, dice: Dice(seed: freshSeed("collections")), keyCount: keyCount)
         var shard = makeGroupedShard()

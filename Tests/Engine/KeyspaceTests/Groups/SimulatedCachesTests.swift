@@ -35,7 +35,7 @@ private struct ReadThrough: ~Copyable {
 }
 
 struct SimulatedCachesTests {
-    @Test(.slow, arguments: [EvictionPolicy.allKeysLRU, .allKeysLFU, .allKeysS3FIFO])
+    @Test(arguments: [EvictionPolicy.allKeysLRU, .allKeysLFU, .allKeysS3FIFO])
     func theyMissAsRealCachesOfTheirSizesDo(policy: EvictionPolicy) {
         func run(limit: Int) -> CurveTraffic {
             var cache = ReadThrough(limit: limit, policy: policy)

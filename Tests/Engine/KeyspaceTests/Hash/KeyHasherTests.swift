@@ -16,7 +16,7 @@ struct KeyHasherTests {
     }
 
     /// Turning one bit of the key turns about half of the hash's bits, at every length and place.
-    @Test(.slow) func everyBitOfTheKeyCounts() {
+    @Test func everyBitOfTheKeyCounts() {
         let hasher = KeyHasher(seed: (123, 456))
         for length in [1, 2, 3, 4, 7, 8, 9, 15, 16, 17, 31, 32, 33, 48, 64, 65, 100] {
             for bit in 0..<length * 8 {

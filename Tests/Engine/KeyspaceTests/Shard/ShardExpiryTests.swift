@@ -18,7 +18,7 @@ struct ShardExpiryTests {
 
     /// Times to live from a millisecond to 200 years, the clock in uneven steps: nothing goes early, nothing is more
     /// than a tick late.
-    @Test(.slow) func nothingEarlyNothingLate() {
+    @Test func nothingEarlyNothingLate() {
         let seed = freshSeed("expiry")
         var dice = Dice(seed: seed)
         var shard = makeShard()

@@ -32,7 +32,7 @@ import Testing
     }
 
     /// Nobody has set a limit: then the client's own requests wait until it reads, and none is lost.
-    @Test(.slow, arguments: [1, 2], TestTier.seeds(3)) func whoDoesNotReadIsMadeToWait(
+    @Test(arguments: [1, 2], TestTier.seeds(3)) func whoDoesNotReadIsMadeToWait(
         cores: Int, seed: UInt64
     )
         throws

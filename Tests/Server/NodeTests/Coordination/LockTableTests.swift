@@ -56,7 +56,7 @@ import Testing
         }
     }
 
-    @Test(.slow, arguments: [1 as UInt64, 2, 3, 4, 0xBEEF])
+    @Test(arguments: [1 as UInt64, 2, 3, 4, 0xBEEF])
     func agreesWithTheRule(seed: UInt64) {
         var random = SimulatedRandom(seed: seed)
         var table = Table()

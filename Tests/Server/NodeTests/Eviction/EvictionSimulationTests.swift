@@ -57,7 +57,7 @@ struct EvictionSimulationTests {
         return (refused, most)
     }
 
-    @Test(.slow, arguments: TestTier.seeds(3)) func aHotShardTakesWhatOthersLeave(_ seed: UInt64) throws {
+    @Test(arguments: TestTier.seeds(3)) func aHotShardTakesWhatOthersLeave(_ seed: UInt64) throws {
         let harness = try harness(.allKeysLRU, seed: seed)
         let peer = harness.connect(core: 0)
         let tags = (0..<2).map { tag(of: $0, harness) }
@@ -74,7 +74,7 @@ struct EvictionSimulationTests {
     }
 
     /// Nobody who has a lease goes: writes are refused once only such keys are left, and never before.
-    @Test(.slow) func refusedOnlyWhenNothingMayGo() throws {
+    @Test func refusedOnlyWhenNothingMayGo() throws {
         let harness = try harness(.volatileLRU, seed: 4)
         let peer = harness.connect(core: 1)
         let tags = (0..<2).map { tag(of: $0, harness) }
@@ -98,7 +98,7 @@ struct EvictionSimulationTests {
     }
 
     /// The limit is lowered under load: no write is refused, and soon the node is below it.
-    @Test(.slow) func theLimitIsLoweredUnderLoad() throws {
+    @Test func theLimitIsLoweredUnderLoad() throws {
         let harness = try harness(.allKeysS3FIFO, seed: 5)
         let peer = harness.connect(core: 0)
         let tags = (0..<2).map { tag(of: $0, harness) }
@@ -153,7 +153,7 @@ struct EvictionSimulationTests {
         #expect(harness.ask(peer, ["EXISTS", "0", "9999"]) == ":2\r\n")
     }
 
-    @Test(.slow) func withoutAPolicyNothingIsEvicted() throws {
+    @Test func withoutAPolicyNothingIsEvicted() throws {
         let harness = try harness(.noEviction, seed: 6)
         let (refused, most) = write(0..<60_000, tag(of: 0, harness), harness, harness.connect(core: 0))
         #expect(refused > 0 && most <= Self.limit + Self.limit / 20)

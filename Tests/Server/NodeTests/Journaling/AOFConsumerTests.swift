@@ -27,7 +27,7 @@ import Wire
         return harness
     }
 
-    @Test(.slow, arguments: JournalStreamTests.seeds, [SyncPolicy.always, .everySecond])
+    @Test(arguments: JournalStreamTests.seeds, [SyncPolicy.always, .everySecond])
     func aCrossCoreWriteIsWholeOrAbsentAfterAPowerCut(seed: UInt64, policy: SyncPolicy) throws {
         var random = SimulatedRandom(seed: seed)
         let cores = 2 + random.below(3)
@@ -102,7 +102,7 @@ import Wire
     }
 
     /// At any moment of a rewrite.
-    @Test(.slow, arguments: 0..<40)
+    @Test(arguments: 0..<40)
     func theAOFBeginsAnewAfterAFullSync(turns: Int) throws {
         let seed = UInt64(turns + 1)
         let harness = try start(seed, .always)

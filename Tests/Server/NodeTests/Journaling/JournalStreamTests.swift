@@ -156,7 +156,7 @@ import Wire
     }
 
     /// The follower's clock stands still, so it sees expired keys, as a replica does.
-    @Test(.slow, arguments: seeds)
+    @Test(arguments: seeds)
     func applyingTheStreamGivesTheSameData(seed: UInt64) throws {
         var random = SimulatedRandom(seed: seed)
         let cores = 1 + Int(seed % 4)

@@ -6,7 +6,7 @@ import Testing
 
 /// The messages between cores for a change of roles or slots grow no faster than the cores.
 @Suite struct ClusterMessageCountTests {
-    @Test(.slow, arguments: TestTier.isLong ? ManyCores.sizes : [2, 32])
+    @Test(arguments: TestTier.isLong ? ManyCores.sizes : [2, 32])
     func aSlotMoveAndAFailoverAreLinearInTheCores(cores: Int) throws {
         let network = SimulatedNetwork(seed: 1)
         let directives = [

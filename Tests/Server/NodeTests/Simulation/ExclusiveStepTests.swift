@@ -28,7 +28,7 @@ import Testing
     }
 
     /// Also while a core is slow, so that the others withdraw their shards, and beside a tracking client.
-    @Test(.slow, arguments: TestTier.seeds(15), [2, 3, 5])
+    @Test(arguments: TestTier.seeds(15), [2, 3, 5])
     func nobodySeesHalfOfAScript(seed: UInt64, cores: Int) throws {
         let (harness, keys) = try start(seed: seed, cores: cores)
         let writers = (0..<4).map { harness.connect(client: $0) }

@@ -46,7 +46,7 @@ struct HeldPointTests {
         Row(point: "replica-apply", node: 1, health: (0, "condition_replica_lagging")),
     ]
 
-    @Test(.slow, arguments: rows)
+    @Test(arguments: rows)
     func aLongWaitAtAPointCostsNothingElse(row: Row) throws {
         let minutes = TestTier.isLong ? 60 : 4
         let count = "$\(String(minutes).count)\r\n\(minutes)\r\n"
@@ -114,7 +114,7 @@ struct HeldPointTests {
     }
 
     /// A result that is long in coming must not make the turns before it, or the one that takes it, any deeper or dearer.
-    @Test(.slow) func aThreadThatStallsForManyTurnsIsLookedAtCheaply() throws {
+    @Test func aThreadThatStallsForManyTurnsIsLookedAtCheaply() throws {
         let network = SimulatedNetwork(seed: 1)
         let directives = ["enable-debug-command": "yes", "cluster-enabled": "yes"]
         try network.add(cores: 1, directives)

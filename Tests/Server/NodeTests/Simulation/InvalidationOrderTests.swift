@@ -28,7 +28,7 @@ import Testing
 
     /// The worker is on core 0. The writer, the cached key and the queue are each on any of three cores.
     /// The second half of the placements is in broadcast mode.
-    @Test(.slow, arguments: 0..<54, ["BLPOP Q 0", "RPOP Q", "MULTI;RPOP Q;EXEC", "LMPOP 2 none Q LEFT"])
+    @Test(arguments: 0..<54, ["BLPOP Q 0", "RPOP Q", "MULTI;RPOP Q;EXEC", "LMPOP 2 none Q LEFT"])
     func itPrecedesAReplyThatShowsALaterWrite(placement: Int, fetch: String) throws {
         let harness = try NodeHarness(seed: UInt64(placement), cores: 3, cutsStreams: false) {
             $0.hasStrictOrder = true
@@ -59,7 +59,7 @@ import Testing
         "CLIENT TRACKING OFF;MULTI;EVAL SCRIPT 0 O;CLIENT TRACKING ON;GET K;EXEC",
     ]
 
-    @Test(.slow, arguments: 0..<18, reads)
+    @Test(arguments: 0..<18, reads)
     func itFollowsTheReplyThatItInvalidates(placement: Int, read: String) throws {
         let harness = try NodeHarness(seed: UInt64(placement), cores: 3, cutsStreams: false)
         harness.enableScripts()

@@ -9,7 +9,7 @@ import Testing
 @Suite struct LargeRequestTests {
     private static let lengths = [1, 200, 5000, 20_000, 32_760, 40_000, 100_000]
 
-    @Test(.slow, arguments: 1...6 as ClosedRange<UInt64>, [1, 2, 3])
+    @Test(arguments: 1...6 as ClosedRange<UInt64>, [1, 2, 3])
     func pipelinesMatchAModel(seed: UInt64, cores: Int) throws {
         let harness = try NodeHarness(
             seed: seed, cores: cores, bufferSize: 16 << 10, cutsStreams: seed % 2 == 0)

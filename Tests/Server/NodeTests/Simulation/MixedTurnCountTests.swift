@@ -48,7 +48,7 @@ import Testing
         return client
     }
 
-    @Test(.slow, arguments: RequestKinds.flowing)
+    @Test(arguments: RequestKinds.flowing)
     func onANode(first: String) throws {
         let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false)
         let client = warmClient(of: node)
@@ -119,7 +119,7 @@ import Testing
     }
 
     /// The replica has the whole stream at hand. One connection is how Redis sends it.
-    @Test(.slow, arguments: ["yes", "no"])
+    @Test(arguments: ["yes", "no"])
     func onAReplica(hasConnectionPerCore: String) throws {
         let network = SimulatedNetwork(seed: 1)
         let common = ["repl-connection-per-core": hasConnectionPerCore, "enable-debug-command": "yes"]

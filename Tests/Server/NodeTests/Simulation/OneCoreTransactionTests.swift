@@ -23,7 +23,7 @@ import Testing
     }
 
     /// Two counters of one core are raised together, with and without WATCH, while other calls lock one of them.
-    @Test(.slow, arguments: 1...15 as ClosedRange<UInt64>, [false, true])
+    @Test(arguments: 1...15 as ClosedRange<UInt64>, [false, true])
     func itWaitsWholeForALockedKey(seed: UInt64, hasStrictOrder: Bool) throws {
         let harness = try NodeHarness(seed: seed, cores: 3) { $0.hasStrictOrder = hasStrictOrder }
         let (left, right, far) = (harness.tag(of: 1) + "l", harness.tag(of: 1) + "r", harness.tag(of: 2))

@@ -150,7 +150,7 @@ struct OneTimeTests {
         }
     }
 
-    @Test(.slow, arguments: commands.indices, Form.allCases)
+    @Test(arguments: commands.indices, Form.allCases)
     func theOutcomeIsThatOfOneCoreBeforeOrAfterTheDeadline(row: Int, form: Form) throws {
         let (create, calls) = Self.commands[row]
         let node = try Stage(seed: UInt64(row + 1), cores: 3)

@@ -100,12 +100,12 @@ import Wire
         return stale
     }
 
-    @Test(.slow, arguments: Writing.allCases, [false, true])
+    @Test(arguments: Writing.allCases, [false, true])
     func aClientThatWaitsForEachReplySeesWritesInOrder(writing: Writing, isStrict: Bool) throws {
         #expect(try staleReads(.waitingForEach, writing) { $0.hasStrictOrder = isStrict } == 0)
     }
 
-    @Test(.slow, arguments: [Reading.pipelined, .mget], Writing.allCases)
+    @Test(arguments: [Reading.pipelined, .mget], Writing.allCases)
     func strictOrderHoldsForEveryReader(reading: Reading, writing: Writing) throws {
         #expect(try staleReads(reading, writing) { $0.hasStrictOrder = true } == 0)
     }

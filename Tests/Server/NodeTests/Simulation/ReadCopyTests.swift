@@ -102,7 +102,7 @@ private struct Client {
 
     /// Writes race with the making of copies and with readers on every core, while one core at a time falls behind. Whatever number
     /// anybody has seen in `data` or `flag`, a later read of `data` returns no smaller one.
-    @Test(.slow, arguments: Writing.allCases, TestTier.isLong ? [UInt64](1...15) : [1, 4])
+    @Test(arguments: Writing.allCases, TestTier.isLong ? [UInt64](1...15) : [1, 4])
     func noReadIsStale(writing: Writing, seed: UInt64) throws {
         let node = try HotNode(seed: seed, isStrict: seed % 5 == 4)
         let (harness, owner) = (node.harness, Int(seed) % HotNode.cores)

@@ -40,7 +40,7 @@ private func seeds(_ quick: UInt64, _ long: UInt64) -> Range<UInt64> { 0..<(Test
         return cluster
     }
 
-    @Test(.slow, arguments: seeds(12, 1200))
+    @Test(arguments: seeds(12, 1200))
     func confirmedWritesSurviveAnyOneFailure(seed: UInt64) throws {
         let cluster = try loadedCluster(seed: seed, seed % 5 < 2 ? ["appendonly": "yes"] : [:])
         let network = cluster.network
@@ -61,7 +61,7 @@ private func seeds(_ quick: UInt64, _ long: UInt64) -> Range<UInt64> { 0..<(Test
         try cluster.verify { $0.confirmed }
     }
 
-    @Test(.slow, arguments: seeds(6, 600))
+    @Test(arguments: seeds(6, 600))
     func theClusterConvergesAfterOverlappingFailures(seed: UInt64) throws {
         let cluster = try loadedCluster(seed: seed)
         let network = cluster.network

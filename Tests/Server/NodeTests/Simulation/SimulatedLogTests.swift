@@ -59,7 +59,7 @@ import Testing
         }
     }
 
-    @Test(.slow, arguments: TestTier.seeds(30), [false, true])
+    @Test(arguments: TestTier.seeds(30), [false, true])
     func nothingAcknowledgedIsLostInAPowerCut(seed: UInt64, commitsByWrite: Bool) throws {
         let disk = SimulatedDisk()
         var bounds = Bounds()
@@ -147,7 +147,7 @@ import Testing
     }
 
     /// A value that moves between cores is written by one and removed by the other. Also when the same files are replayed once more.
-    @Test(.slow, arguments: TestTier.seeds(100), [false, true])
+    @Test(arguments: TestTier.seeds(100), [false, true])
     func aKeyThatIsRenamedSurvivesAPowerCutUnderOneOfItsNames(seed: UInt64, usesNamesAnew: Bool) throws {
         let disk = SimulatedDisk()
         var random = SimulatedRandom(seed: seed)

@@ -142,7 +142,7 @@ private final class MigratingCluster {
     }
 
     /// The long tier strikes after every step of the simulation, the quick tier once during the commit.
-    @Test(.slow, arguments: Fault.allCases, [0, 1])
+    @Test(arguments: Fault.allCases, [0, 1])
     func everySlotKeepsOneOwnerAndItsKeys(fault: Fault, victim: Int) throws {
         for step in 0..<200 {
             let cluster = try MigratingCluster(seed: 7, replicated: fault == .failover ? victim : nil)

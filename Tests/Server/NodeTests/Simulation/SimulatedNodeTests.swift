@@ -66,7 +66,7 @@ private struct ClientModel {
 @Suite struct SimulatedNodeTests {
     /// What a core had accepted before it heard of the pause is executed before the client hears of it, also on its way between
     /// two others.
-    @Test(.slow, arguments: 1...150 as ClosedRange<UInt64>)
+    @Test(arguments: 1...150 as ClosedRange<UInt64>)
     func noWriteComesBehindTheAnswerToAPause(seed: UInt64) throws {
         let harness = try NodeHarness(seed: seed, cores: 3)
         let (writer, pauser, reader) = (
@@ -114,7 +114,7 @@ private struct ClientModel {
         return harness.world.trace
     }
 
-    @Test(.slow, arguments: [1 as UInt64, 2, 3, 4, 5, 6, 7, 8], [1, 2, 3])
+    @Test(arguments: [1 as UInt64, 2, 3, 4, 5, 6, 7, 8], [1, 2, 3])
     func everyReplyIsRightAndInPlace(seed: UInt64, cores: Int) throws {
         _ = try run(seed: seed, cores: cores)
     }

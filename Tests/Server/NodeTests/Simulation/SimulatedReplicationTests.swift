@@ -21,7 +21,7 @@ struct SimulatedReplicationTests {
         network.ask(replica, "INFO", "replication").contains("master_link_status:up")
     }
 
-    @Test(.slow, arguments: 1...UInt64(TestTier.isLong ? 200 : 8))
+    @Test(arguments: 1...UInt64(TestTier.isLong ? 200 : 8))
     func replicasConvergeAndShowWholeTransactions(seed: UInt64) throws {
         let network = SimulatedNetwork(seed: seed)
         network.delayMillisMax = 15

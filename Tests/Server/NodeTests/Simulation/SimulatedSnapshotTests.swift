@@ -55,7 +55,7 @@ import Testing
         return keys
     }
 
-    @Test(.slow) func writesWaitWhenTheDiskDoesNotKeepUp() throws {
+    @Test func writesWaitWhenTheDiskDoesNotKeepUp() throws {
         let disk = try disk()
         let (harness, peer) = try node(seed: 3, on: disk)
         disk.faults.writeMillis = 5_000
@@ -91,7 +91,7 @@ import Testing
         #expect(try keysInFile("dump.rdb", on: disk) == Self.keys)
     }
 
-    @Test(.slow) func aPipelineOfWritesIsStoppedInItsMiddle() throws {
+    @Test func aPipelineOfWritesIsStoppedInItsMiddle() throws {
         let disk = try disk()
         let (harness, peer) = try node(seed: 4, on: disk)
         disk.faults.writeMillis = 5_000

@@ -84,7 +84,7 @@ extension CoreState {
         "quit", "reset", "exec", "discard", "replicaof", "slaveof", "failover", "client pause",
     ]
 
-    @Test(.slow, arguments: [(1, 0, 0), (2, 0, 0), (2, 1, 1), (3, 1, 2)], ["script", "transaction"])
+    @Test(arguments: [(1, 0, 0), (2, 0, 0), (2, 1, 1), (3, 1, 2)], ["script", "transaction"])
     func everyCommandEndsWithoutATimer(cores: (count: Int, ofFirstKey: Int, ofSecondKey: Int), within: String)
         throws
     {

@@ -79,7 +79,7 @@ import Testing
 
     /// A turn that has time for one batch of each kind only: everybody gets everything, in order, and nobody has to wait for all that
     /// somebody else asks.
-    @Test(.slow, arguments: [1 as UInt64, 2, 3, 4], [1, 2, 3])
+    @Test(arguments: [1 as UInt64, 2, 3, 4], [1, 2, 3])
     func whoAsksForMuchIsPutOffAndNotForgotten(seed: UInt64, cores: Int) throws {
         let harness = try NodeHarness(seed: seed, cores: cores, bufferSize: 4096, cutsStreams: false) {
             $0.sliceCycles = 0

@@ -21,7 +21,7 @@ import Testing
     private static let accounts = (0..<6).map { "account:\($0)" }
 
     /// Amounts move between accounts; clients look, leave, and watch. The sum never changes, and nobody waits for ever.
-    @Test(.slow, arguments: [1 as UInt64, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12], [1, 2, 3])
+    @Test(arguments: [1 as UInt64, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12], [1, 2, 3])
     func theSumNeverChanges(seed: UInt64, cores: Int) throws {
         try checkSum(seed: seed, cores: cores, rounds: 120)
     }
@@ -56,7 +56,7 @@ import Testing
     }
 
     /// A transaction that has to wait for somebody else's call keeps its place in front of what its client asks next.
-    @Test(.slow, arguments: 1...20 as ClosedRange<UInt64>, [1, 2])
+    @Test(arguments: 1...20 as ClosedRange<UInt64>, [1, 2])
     func whatFollowsATransactionDoesNotOvertakeIt(seed: UInt64, cores: Int) throws {
         let harness = try NodeHarness(seed: seed, cores: cores)
         let peers = (0..<cores).map { harness.connect(core: $0) }

@@ -1,6 +1,6 @@
 /// What the judge has found wrong with a run.
 struct Finding: Error, CustomStringConvertible {
-    enum Rule: String, Sendable {
+    enum Rule: String, CaseIterable, Sendable {
         case order = "No serial history explains the order of the requests"
         case reply = "A reply is not that of the serial history"
         case early = "A request has run ahead of the clock, or a key has gone before its deadline"
@@ -10,6 +10,7 @@ struct Finding: Error, CustomStringConvertible {
         case copy = "A copy is no state of the history"
         case message = "A client has not been told of a write"
         case limit = "A memory limit was passed"
+        case excess = "A node at rest stays above a limit"
         case needlessEviction = "Reading has evicted a key"
         case victim = "A key was evicted against the policy"
         case refusal = "A write has got OOM without a reason"

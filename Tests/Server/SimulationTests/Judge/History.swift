@@ -181,7 +181,7 @@ final class History {
             .compactMap { owners[ObjectIdentifier($0.value)] }.min { $0.sentAt < $1.sentAt }
     }
 
-    fileprivate func noteRemoval(of name: [UInt8], in database: Int, deadline: UnixMillis?) {
+    func noteRemoval(of name: [UInt8], in database: Int, deadline: UnixMillis?) {
         waits.noteProgress(at: scheduler.monotonic)
         if deadline == nil {
             evictionCount += 1
@@ -207,6 +207,9 @@ final class History {
             // A command sees deadlines at its own time, which it may have got before the clock was set back.
             var sent = (instant: scheduler.monotonic, wallMillis: scheduler.wallMillis)
             if isFound, let sender = running ?? possibleSender { sent = sender.sent }
+            noteSituation(
+                "a command without keys finds a key expired after the clock was set",
+                if: isFound && running == nil && possibleSender != nil && !scheduler.clockSteps.isEmpty)
             if deadline.rawValue >= clockRange(since: sent).upperBound {
                 report(
                     Finding(
@@ -249,7 +252,7 @@ final class History {
 
     // MARK: Time
 
-    private func judgeTime(
+    func judgeTime(
         of command: WitnessedCommand, _ operation: Operation, _ request: Request, on keys: [Int]
     ) {
         // A flush looks at no deadline.
@@ -323,6 +326,8 @@ final class Witness: ShardWitness {
     func willRun(_ command: WitnessedCommand, on shard: borrowing Shard) {
         history.note(command, on: core, shard)
     }
+
+    func willWatchExpired() { noteSituation("an expired entry is watched", if: true) }
 
     func willRemove(_ key: [UInt8], in database: Int, deadline: UnixMillis?) {
         history.noteRemoval(of: key, in: database, deadline: deadline)

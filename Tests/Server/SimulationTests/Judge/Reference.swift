@@ -1,5 +1,6 @@
 import Commands
 import Keyspace
+import Reactor
 import Wire
 
 /// What a key holds, without the hash fields that have deadlines: those go at different times in each copy.
@@ -252,6 +253,8 @@ final class Reference {
                 request.operations.contains { $0.template.command == .swapdb }
                 && [old, state].allSatisfy { $0 == .absent || (0..<now).contains($0.deadline) }
             let isExpiry = swapsInExpired || state == .absent && (0..<now).contains(old.deadline)
+            noteSituation("an expired key is swapped in", if: swapsInExpired)
+            noteSituation("a write finds one of its keys expired", if: isExpiry)
             versions[place]?.append(Version(state: state, request: request, isExpiry: isExpiry))
             if !isExpiry { changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt) }
             for read in trackedReads.removeValue(forKey: place) ?? []

@@ -1,4 +1,5 @@
 import Commands
+import Reactor
 
 /// Puts the requests of a run into one order that agrees with each key's history, with real time, and with the table under "Ordering" in
 /// docs/limits.md.
@@ -26,6 +27,7 @@ struct SerialOrder {
                 later.append(access)
                 if access.writes {
                     let first = later.partition { $0.seesUpTo >= access.request.ranAt }
+                    noteSituation("a copy is read during its owner's turn with a write", if: first > 0)
                     known = later[first...].reduce(known) { min($0, $1.request.answeredAt) }
                     later.removeSubrange(first...)
                     access.request.knownAt = min(access.request.knownAt, known)

@@ -55,7 +55,12 @@ final class WaitRecord {
     }
 
     /// The network may take many turns to deliver a request, piece by piece. Its wait begins with the last one.
-    func noteArrival(of request: Request) { open[ObjectIdentifier(request)]?.evicted = evicted }
+    func noteArrival(of request: Request) {
+        noteSituation(
+            "a request arrives while an excess is evicted",
+            if: open[ObjectIdentifier(request)]?.evicted ?? .max < evicted)
+        open[ObjectIdentifier(request)]?.evicted = evicted
+    }
 
     /// A reply is sent together with those to the rest of its pipeline, so only the last one is judged.
     func judge(answered request: Request, at instant: Instant) throws(Finding) {

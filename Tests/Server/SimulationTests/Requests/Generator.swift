@@ -48,7 +48,8 @@ struct Generator {
     init(_ scenario: Scenario, on machine: Machine) {
         var random = SimulatedRandom(seed: scenario.seed &* 3)
         let hasLimit = scenario[.memoryLimit] || scenario[.keyGroup]
-        valueBytesMax = scenario[.largeValues] ? 100_000 : hasLimit ? random.pick([100, 3000, 8000]) : 8
+        let sizes = scenario[.largeLimits] ? [100] : [100, 3000, 8000]
+        valueBytesMax = scenario[.largeValues] ? 100_000 : hasLimit ? random.pick(sizes) : 8
         ttlMillisMax = random.pick([3, 10, 40, 200, 100_000])
         let expiresFields = !scenario[.clockSteps] && !scenario[.wholeShards] && random.once(in: 2)
         self.expiresFields = expiresFields
@@ -268,7 +269,7 @@ struct Generator {
 
     private mutating func word(_ word: String, wallMillis: Int64) -> [UInt8] {
         guard word.hasPrefix("#") else { return Array(word.utf8) }
-        let grows = scenario[.memoryLimit] || scenario[.keyGroup]
+        let grows = (scenario[.memoryLimit] || scenario[.keyGroup]) && !scenario[.largeLimits]
         let text: String
         switch word {
         case "#v": return value(byteCount: random.once(in: 3) ? 0 : random.below(valueBytesMax))

@@ -52,6 +52,8 @@ final class Request: CustomStringConvertible {
     var earlyWatch: (request: Request, key: Int)?
     /// Set if its command stands behind CLIENT REPLY OFF or SKIP: the one reply that it gets.
     var onlyReply: Reply?
+    /// It belongs to a `Burst` whose commands store far more than they send.
+    var isGrowingBurst = false
     /// What each of its commands costs.
     var costNanos: UInt64 = 0
 

@@ -8,6 +8,8 @@ final class Scheduler: SimulatedTime {
     private(set) var clockSteps: [(at: Instant, from: Int64, to: Int64)] = []
 
     private(set) var turns = 0
+    /// How often the run has reached each situation.
+    private(set) var situations: [String: Int] = [:]
     var random: SimulatedRandom
     /// A core stalls at one of so many looks at the clock; 0 for never.
     var stallRarity = 0
@@ -49,6 +51,8 @@ final class Scheduler: SimulatedTime {
     }
 
     // MARK: Inside a turn
+
+    func note(situation: String) { situations[situation, default: 0] += 1 }
 
     func readCycles() -> UInt64 {
         payForCommand()

@@ -136,7 +136,7 @@ import Wire
         return false
     }
 
-    @Test(.slow, arguments: [1, 4, 16], [1, 2, 3] as [UInt64])
+    @Test(arguments: [1, 4, 16], [1, 2, 3] as [UInt64])
     func askIsFollowedAndNothingIsWrong(pipeline: Int, seed: UInt64) throws {
         let migration = Migration()
         let map = try table(halves)

@@ -186,6 +186,8 @@ extension AOFState {
 
     private mutating func preallocationEnded(failure: Int32, at now: Instant) {
         guard failure != 0 else { return writer.preallocated(upTo: writer.nextPreallocation.upperBound) }
+        // `LogStream` asks again at once, and then gets the least.
+        guard writer.spareBytes == 0 else { return writer.isSpaceShort = true }
         reportWriteFailure(failure)
         writer.stream.roomFailed(failure, now: now.nanoseconds)
     }

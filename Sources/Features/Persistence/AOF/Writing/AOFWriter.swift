@@ -37,6 +37,8 @@ package struct AOFWriter: ~Copyable, Sendable {
     var offset: Int64 = 0
     /// The file offset at which the preallocation (`LogRoom`) ends; at most `offset` if there is none.
     var preallocatedEnd: Int64 = 0
+    /// The disk has refused a large preallocation for this file.
+    var isSpaceShort = false
     /// The position in the stream of the file's next batch.
     var base: UInt64 = 0
     var checksum = LogChecksum()
@@ -99,10 +101,12 @@ package struct AOFWriter: ~Copyable, Sendable {
     /// No write, fsync, retry or file switch is outstanding. `pending` may still hold data.
     var isSettled: Bool { inFlight.isEmpty && switches.isEmpty && stream.isIdle }
     var preallocatedBytes: Int { max(0, Int(preallocatedEnd - offset)) }
+    /// What is preallocated besides the least. Batches that outrun the preallocation leave the file in many small extents.
+    var spareBytes: Int64 { isSpaceShort ? 0 : min(offset, 8 << 20) }
     /// Empty if there is enough.
     var nextPreallocation: Range<Int64> {
         let start = max(offset, preallocatedEnd)
-        return start..<max(start, LogRoom.end(after: offset))
+        return start..<max(start, LogRoom.end(after: offset + spareBytes))
     }
 
     /// The position in the stream at which the file begins.
@@ -209,12 +213,13 @@ extension AOFWriter {
     /// Notes that the file is preallocated from `offset` up to `end`.
     mutating func preallocated(upTo end: Int64) {
         preallocatedEnd = end
+        stream.reserveBytes = max(LogRoom.reserveBytes, UInt64(min(spareBytes, end - offset) / 2))
         stream.gotRoom(upTo: base &+ UInt64(end - offset))
     }
 
     /// Notes that the file has no preallocation, because it was truncated or is new.
     mutating func losePreallocation() {
-        preallocatedEnd = 0
+        (preallocatedEnd, isSpaceShort) = (0, false)
         stream.lostRoom()
     }
 }

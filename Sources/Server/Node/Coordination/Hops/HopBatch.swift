@@ -92,7 +92,7 @@ package final class HopBatch: @unchecked Sendable {
         /// Large values may be pinned, since every reply goes to the connection that asked for it.
         var mayPin = false
         /// Its one request lies in a connection's buffer, which becomes `requests.outside` before the batch is posted.
-        fileprivate(set) var isAdopting = false
+        var isAdopting = false
 
         init() {}
     }
@@ -109,13 +109,6 @@ extension HopBatch.Body {
     /// Copies a request into the batch.
     mutating func append(_ call: borrowing Call, from asker: Asker, version: RESPVersion) {
         requests.append(HopRequest(call, of: asker, version: version), call.arguments)
-    }
-
-    /// Adds the only request, without its bytes.
-    mutating func append(adopting request: HopRequest, _ arguments: Arguments) {
-        var adopted = request
-        (adopted.isOutside, isAdopting) = (true, true)
-        requests.append(adopted, arguments)
     }
 
     /// Copies a request of another batch.

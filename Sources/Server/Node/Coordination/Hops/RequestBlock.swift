@@ -80,7 +80,8 @@ final class RequestBytes {
         let end = request.offset + 8 &* rangeCount + (request.isOutside ? 0 : length)
         precondition(request.offset >= 0 && end <= used && count > 0, "a block has that request")
         let first = unsafe UnsafeRawPointer(middle.unsafelyUnwrapped + request.offset)
-        let start = unsafe request.isOutside ? outsideAddress(ofLength: length) : first + 8 &* rangeCount
+        let start =
+            unsafe request.isOutside ? Self.address(in: outside, ofLength: length) : first + 8 &* rangeCount
         let bytes = unsafe RawSpan(_unsafeStart: start, byteCount: length)
         let ranges = unsafe Span(
             _unsafeStart: first.assumingMemoryBound(to: ArgumentRange.self), count: rangeCount)
@@ -88,7 +89,7 @@ final class RequestBytes {
     }
 
     @inline(never)
-    private func outsideAddress(ofLength length: Int) -> UnsafeRawPointer {
+    private static func address(in outside: RequestBytes?, ofLength length: Int) -> UnsafeRawPointer {
         guard let outside else { preconditionFailure("a large request has its bytes before it is read") }
         return unsafe outside.address(ofLength: length)
     }

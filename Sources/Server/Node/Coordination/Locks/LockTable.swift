@@ -309,10 +309,12 @@ package struct LockTable<Step, Request> {
         held.remove(at: slot)
     }
 
-    func grant(_ index: Int, _ grants: inout [Grant]) {
+    /// The grants before a step run first, and may have to evict its keys. So it does not use them until `setUnused` says so.
+    mutating func grant(_ index: Int, _ grants: inout [Grant]) {
         guard let who = entries[index].who else {
             preconditionFailure("a place in a queue stands for somebody")
         }
+        entries[index].isUnused = true
         grants.append(who)
     }
 

@@ -110,8 +110,11 @@ struct Outbox: ~Copyable {
     /// Adds a request to the batch of a lane.
     @inline(__always)
     mutating func append(_ request: HopRequest, _ call: borrowing Call, in lane: Lane) {
-        if offered != nil, adopts(request, call, in: lane) { return }
-        openBatch(in: lane, timeOfHolders: call.timeOfHolders)
+        // No call gets the request, so its fields go straight into the batch. A copy from the stack would wait for all earlier stores,
+        // which have to take their cache lines from another core.
+        var request = request
+        request.isOutside = offered != nil && adopts(call, in: lane)
+        if !request.isOutside { openBatch(in: lane, timeOfHolders: call.timeOfHolders) }
         open[lane.index].body.requests.append(request, call.arguments)
     }
 
@@ -119,15 +122,15 @@ struct Outbox: ~Copyable {
         append(HopRequest(call, of: asker, version: version), call, in: lane)
     }
 
-    /// Gives the `offered` request a batch of its own. False for any other request.
+    /// Gives the `offered` request a batch of its own, to which it must be added next. False for any other request.
     @inline(never)
-    private mutating func adopts(_ request: HopRequest, _ call: borrowing Call, in lane: Lane) -> Bool {
+    private mutating func adopts(_ call: borrowing Call, in lane: Lane) -> Bool {
         guard offered == BytesIdentity(call.arguments.bytes), lane.index <= ownLane.index else {
             return false
         }
         beginBatch(in: lane, timeOfHolders: call.timeOfHolders)
         (offered, adopter) = (nil, open[lane.index].batch.map { ($0, lane) })
-        open[lane.index].body.append(adopting: request, call.arguments)
+        open[lane.index].body.isAdopting = true
         return true
     }
 

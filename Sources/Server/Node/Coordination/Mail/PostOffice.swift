@@ -56,7 +56,7 @@ struct PostOffice: ~Copyable {
     /// The latest millisecond that this core has announced, in logical time, and how far that is ahead of the wall clock.
     private var (millis, setBackMillis): (Int64, Int64) = (0, 0)
     /// What `noteGate` was told last.
-    private var hasWaitingAtGate = false
+    private(set) var hasWaitingAtGate = false
     private let inbox: Inbox
     private var peers = UniqueArray<Peer>()
     /// Keeps the inboxes and doorbells alive.
@@ -261,6 +261,7 @@ struct PostOffice: ~Copyable {
 
     /// The first `count` senders have had their turn: those with mail left go behind the others.
     mutating func rotateSenders(by count: Int) {
+        noteSituation("a time slice ends within a wave", if: hasDue)
         // The time slice may have ended with a wave's last message. That wave must not hold the clock back when the next mail comes.
         if hasDue { nextDueSender() }
         for position in 0..<count {

@@ -301,6 +301,10 @@ extension CoreState {
         let hasKeys = own.listLockKeys(of: call, to: &list, base)
         guard own.locks.areLocked(hasKeys ? list : nil) else { return nil }
         guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
+        noteSituation(
+            "a write waits on its own core while keys have read copies",
+            if: !caching.copies.table.isEmpty
+                && base.commands.profile(of: call.command).flags.contains(.write))
         // Its client's later writes go on, and whoever sees those must not find the old value in a copy.
         if !caching.copies.table.isEmpty { revokeCopies(writtenBy: call.command, call.arguments) }
         let account = clients.replyAccount(index, base)

@@ -3,6 +3,7 @@ import Cluster
 import ClusterProtocol
 import Commands
 import Hooks
+import Reactor
 import Service
 import Synchronization
 import Wire
@@ -18,7 +19,11 @@ extension CoreState {
 
     /// Before a slot is refused. Another core may have admitted the request, or told its client that the slot is served, under newer routes.
     mutating func refreshRoutes(for slot: Int) {
-        if !cluster.routes.table.served.contains(slot) { refreshRoutes() }
+        guard !cluster.routes.table.served.contains(slot) else { return }
+        refreshRoutes()
+        noteSituation(
+            "a request reaches its core before the news that the cluster is up",
+            if: cluster.routes.table.served.contains(slot))
     }
 
     /// Refuses or postpones a request; or returns nil and sets `cluster.target`.

@@ -1,6 +1,7 @@
 import CacheTables
 import Commands
 import Hooks
+import Reactor
 import Service
 
 // The exclusive step: see `ExclusiveState`.
@@ -85,6 +86,8 @@ extension CoreState {
         guard entry == .goOn, let held = scripting.stepHolder else { return entry }
         defer { leaveExclusiveStep() }
         // Like all that runs in the step, it has the step's time: a wave that waits behind it may have no later one.
+        noteSituation(
+            "a SORT with a pattern runs at the earlier time of its step", if: held.time.now < base.now)
         let time = base.clock.time(at: held.time.now)
         let call = Call(
             asked.command, asked.arguments, hash: asked.hash, database: asked.database, now: time.now,

@@ -99,5 +99,6 @@ extension CoreState {
 }
 
 extension NodeContext {
+    package var awaitsBus: Bool { cluster?.awaitsBus.load(ordering: .relaxed) == true }
     package var ownsSlots: Bool { cluster?.ownsSlots.load(ordering: .relaxed) == true }
 }

@@ -56,6 +56,9 @@ extension CoreState {
             return .goOn
         }
         let usesBus = cluster.isOn
+        if usesBus, base.node.awaitsBus {
+            return reject(index, StatIndex(call.command)) { $0.error(Refusal.loading) }
+        }
         if usesBus, base.node.cluster?.refusesMessages.load(ordering: .relaxed) == true {
             return reject(index, StatIndex(call.command)) {
                 $0.error(

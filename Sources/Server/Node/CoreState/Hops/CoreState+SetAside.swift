@@ -8,6 +8,9 @@ extension CoreState {
     mutating func serveWaiting(_ batch: HopBatch) {
         // It has been refused meanwhile.
         guard !batch.body.isEmpty else { return }
+        noteSituation(
+            "a write has waited for a lock on a full core with nothing to evict",
+            if: batch.body.requests[0].needsMemory && own.isOverMemory(base) && own.shard.evictableCount == 0)
         base.followTime(to: Cycles.now())
         let stopped = (batch.waveTime.take() ?? base.expiryPins.timeOfWave(since: batch.mark)).map {
             base.clock.stop(at: $0)

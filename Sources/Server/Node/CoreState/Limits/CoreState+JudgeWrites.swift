@@ -2,6 +2,7 @@ import Commands
 import Hooks
 import Keyspace
 import MemoryBudget
+import Reactor
 import Scripting
 import Wire
 
@@ -61,6 +62,12 @@ extension CoreState {
     @inline(never)
     mutating func judgeWrite(at index: Int, _ body: inout HopBatch.Body) -> Bool {
         let (request, group) = (body.requests[index], body.group(at: index))
+        noteSituation(
+            "a wave appends to compressed values on a full node",
+            if: request.command == .append && own.compression.isInUse)
+        noteSituation(
+            "a write runs on a full node ahead of a step that has been granted the shard",
+            if: own.locks.isWholeShardHeld)
         let found = refusal(
             of: own.mayOutgrow(group, in: body) ? .unbounded : .asSent,
             in: own.groupsWritten(by: group, in: body, base),
@@ -82,6 +89,9 @@ extension CoreState {
         var groups = own.memory.groups.limitedGroups(
             of: script.command.keyIndices(in: arguments), in: arguments, on: own.shard)
         if script.script.reach != .declared { groups += own.memory.overfullGroups(on: &own.shard) }
+        noteSituation(
+            "a script that computes its keys meets a full group",
+            if: script.script.reach != .declared && !groups.isEmpty)
         for group in groups { _ = hasRoom(for: .unbounded, in: .group(group)) }
         if !hasRoom(for: .unbounded, in: .all) { script.lacksMemory = true }
     }

@@ -146,6 +146,7 @@ extension CoreState {
             switch grant {
             case .step(let next) where next.part(of: base.id).state == .refused: ended.append(next)
             case .step(let next):
+                own.locks.setUnused(false, next.part(of: base.id).place)
                 arrive(next)
                 if next.dependence == .alone || next.part(of: base.id).isLast { ended.append(next) }
             case .request(let batch): serveWaiting(batch)
@@ -202,6 +203,9 @@ extension CoreState {
             var terms = RelayBatch.Terms(
                 side: side, mayLeave: own.isUnobserved(base), cyclesMax: base.tuning.milliCycles)
             if relay.batch.hasJudgedResults(on: side) {
+                noteSituation(
+                    "a relay on a full node must keep its keys",
+                    if: own.isOverMemory(base) && !relay.batch.mayLoseKeys(on: side))
                 // Between two members the batch's keys may be evicted too, since they may be all there are.
                 own.locks.setUnused(own.isOverMemory(base) && relay.batch.mayLoseKeys(on: side), part.place)
                 defer { own.locks.setUnused(false, part.place) }

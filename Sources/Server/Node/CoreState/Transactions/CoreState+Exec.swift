@@ -63,6 +63,7 @@ extension CoreState {
             }
             (demand.sender, demand.mayWriteAnyGroup) = (index, transaction.runsScripts)
         }
+        noteSituation("a group is full at EXEC", if: own.shard.isGroupStrained && !demand.groups.isEmpty)
         let admission = admit(demand)
         if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
         transaction.lacksMemory = if case .lacksMemory = admission { true } else { false }

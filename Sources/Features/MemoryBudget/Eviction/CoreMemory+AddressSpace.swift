@@ -1,0 +1,27 @@
+import Hooks
+import Keyspace
+import Reactor
+
+// One shard can reach `shard-reserve` however much room the other cores have: if that is set low, or most keys share a hash tag.
+extension CoreMemory {
+    /// Keeps an eighth of the shard free. There is no time limit, since the work is proportional to what was written or refused.
+    mutating func keepAddressSpace(
+        of shard: inout Shard, growth: Int, locks: some KeyLocks, at now: UnixMillis
+    ) {
+        let forStored = min(2 * growth, shard.usedBytes + shard.bytesAside - shard.limitBytes / 8 * 7)
+        // Gaps of several slabs are rare until about half of the shard is free.
+        let forRefused = min(shard.takeRefusedBytes(), shard.usedBytes - shard.limitBytes / 2)
+        guard case let wanted = max(forStored, forRefused), wanted > 0, settings.policy != .noEviction else {
+            return
+        }
+        _ = whole.evict(atLeast: wanted, within: .max, Evictor.Choice(), from: &shard, locks: locks, at: now)
+    }
+
+    /// Once a millisecond. A shard counts as full for a minute after it has refused a write, unless it is nearly empty.
+    package mutating func followRefusals(of shard: inout Shard, at instant: Instant) {
+        if shard.takeRefusal() { shardIsFullUntil = instant.advanced(byMillis: 60_000) }
+        if let end = shardIsFullUntil, instant > end || shard.roomBytes > shard.limitBytes / 4 * 3 {
+            shardIsFullUntil = nil
+        }
+    }
+}

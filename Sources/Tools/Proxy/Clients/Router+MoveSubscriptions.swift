@@ -1,0 +1,112 @@
+import Reactor
+import Wire
+
+/// A client's subscriptions on their way to another node. For a moment both nodes have them, and the client gets the old one's messages.
+///
+/// If both have sent the same messages since the comparison began, they are at the same point, and the new one takes over without a gap or a
+/// repeat. A message that was under way when it began spoils the comparison, and a later move tries again.
+final class SubscriptionMove {
+    let target: Backend
+    let sources: [Subscription: Backend]
+    let began: Instant
+    fileprivate var unconfirmed: Set<Subscription>
+    fileprivate var comparedSince: Instant?
+    /// The sum of the hashes of the old nodes' messages, less that of the new node's.
+    fileprivate var difference = 0
+
+    fileprivate init(of sources: [Subscription: Backend], to target: Backend, at now: Instant) {
+        (self.sources, self.target, began, unconfirmed) = (sources, target, now, Set(sources.keys))
+    }
+
+    func noteReply(_ type: String, for name: [UInt8], from backend: Backend) {
+        guard backend === target, type == "subscribe" || type == "psubscribe" else { return }
+        unconfirmed.remove(Subscription(kind: type == "subscribe" ? .channel : .pattern, name: name))
+    }
+
+    func noteMessage(_ frame: RawSpan, of subscription: Subscription, from backend: Backend) {
+        guard comparedSince != nil, let source = sources[subscription] else { return }
+        if backend === source { difference &+= frame.copied().hashValue }
+        if backend === target { difference &-= frame.copied().hashValue }
+    }
+}
+
+// Subscribers belong on the node that gets PUBLISH, which accepts no message while it hangs. After an outage or a hand-over they are on
+// another node. If that one hung, messages would be accepted and lost.
+extension Router {
+    /// For one thread. Each move takes another connection.
+    private static let movesMax = 256
+    private static let moveMillisMax: UInt64 = 1000
+    /// Long enough for the earlier messages to cross the cluster bus.
+    private static let comparisonMillisMin: UInt64 = 200
+
+    /// At every tick.
+    func moveSubscriptions() {
+        for client in clients.values { if let move = client.subscriptionMove { advance(move, of: client) } }
+        guard now >= nextSubscriptionMoves, hasFileForClient, let first = map.liveShards.first,
+            let home = map.owner(of: first.slot)
+        else { return }
+        nextSubscriptionMoves = now.advanced(byMillis: Self.moveMillisMax)
+        let node = map.nodeIDs[map.endpoints[home]]
+        let elsewhere = clients.values.filter { client in
+            client.subscriptions.count > client.shardSubscriptionCount && client.pending.isEmpty
+                && client.subscriptionMove == nil
+                && client.ownBackends.contains { $0.key.purpose == .subscriber && $0.nodeID != node }
+        }
+        var room = Self.movesMax
+        for client in elsewhere.shuffled() where room > 0 {
+            let sources = client.subscriptions.filter { $0.key.crossesBus && $0.value.first?.nodeID != node }
+                .compactMapValues(\.first)
+            // Another login may not be allowed these channels.
+            guard !sources.isEmpty, sources.values.allSatisfy({ $0.login === client.login }) else { continue }
+            let target = backend(home, .v2, .subscriber, client.login, owner: client)
+            guard target.requests.isEmpty else { continue }
+            client.subscriptionMove = SubscriptionMove(of: sources, to: target, at: now)
+            for subscription in sources.keys { tell(target, to: "subscribe", subscription, of: client) }
+            room -= 1
+        }
+    }
+
+    private func advance(_ move: SubscriptionMove, of client: Client) {
+        if move.target.isClosed || now >= move.began.advanced(byMillis: Self.moveMillisMax) {
+            return endMove(of: client, hasArrived: false)
+        }
+        guard move.unconfirmed.isEmpty else { return }
+        guard let since = move.comparedSince else {
+            move.comparedSince = now
+            // This changes nothing. The reply shows that the old node is not holding messages back because it stalls.
+            for (subscription, source) in move.sources where source.requests.isEmpty {
+                tell(source, to: "subscribe", subscription, of: client)
+            }
+            return
+        }
+        if move.sources.values.contains(where: { !$0.requests.isEmpty }) {
+            move.comparedSince = now
+        } else if move.difference == 0, now >= since.advanced(byMillis: Self.comparisonMillisMin) {
+            endMove(of: client, hasArrived: true)
+        }
+    }
+
+    func endMove(of client: Client, hasArrived: Bool) {
+        guard let move = client.subscriptionMove.take() else { return }
+        if hasArrived {
+            for subscription in move.sources.keys { client.subscriptions[subscription] = [move.target] }
+        }
+        let carriers = Set(client.subscriptions.values.joined().map { ObjectIdentifier($0) })
+        for (subscription, source) in move.sources {
+            let spare = hasArrived ? source : move.target
+            if client.pending.isEmpty, !carriers.contains(ObjectIdentifier(spare)) {
+                close(spare, because: "subscriptions could not be moved there")
+            } else {
+                tell(spare, to: "unsubscribe", subscription, of: client)
+            }
+        }
+    }
+
+    /// The client gets no reply.
+    private func tell(_ backend: Backend, to verb: String, _ subscription: Subscription, of client: Client) {
+        let request = makeRequest(for: client)
+        request.command.append(words: [Array((subscription.kind.rawValue + verb).utf8), subscription.name])
+        (request.client, request.state.isRepeatable) = (nil, true)
+        send(request, over: backend)
+    }
+}

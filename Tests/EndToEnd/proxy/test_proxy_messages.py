@@ -1,0 +1,77 @@
+"""A subscriber gets each message that a proxy has accepted, once, while the first shard restarts or hands over."""
+
+import contextlib
+import random
+
+import pytest
+
+from support.cluster import eventually
+from support.proxy import Proxy
+from support.resp import parse
+
+KINDS = [("SUBSCRIBE", "news"), ("PSUBSCRIBE", "n*")]
+
+
+class Audience:
+    """Subscribers on one proxy, and a publisher on another."""
+
+    def __init__(self, stack, seed_node, seed=0):
+        self.stack, self.random, self.subscribers = stack, random.Random(seed), []
+        self.proxy, other = (stack.enter_context(Proxy("--cluster", seed_node, "--timeout", 600)) for _ in range(2))
+        self.publisher = stack.enter_context(other.connect())
+
+    def subscribe(self):
+        for words in KINDS:
+            self.subscribers.append(self.stack.enter_context(self.proxy.connect()))
+            assert self.subscribers[-1].ask(*words)[2] == 1
+
+    def publish(self):
+        """Many of the messages are equal. Returns how many subscribers the last one has counted."""
+        texts = [self.random.choice([b"", b"same", self.random.randbytes(8)]) for _ in range(self.random.randrange(1, 30))]
+        counts = [self.publisher.ask("PUBLISH", "news", text) for text in texts]
+        assert all(isinstance(count, int) for count in counts), counts
+        for subscriber in self.subscribers:
+            assert [parse(subscriber.read())[-1] for _ in texts] == texts
+        return counts[-1]
+
+    def wait_until_it_has_left(self, node):
+        def has_left():
+            return self.publish() == len(self.subscribers) and not node.run("PUBSUB", "CHANNELS") and not node.run("PUBSUB", "NUMPAT")
+
+        eventually(has_left, "the subscriptions do not move to the node that gets the messages")
+
+
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(1, 6))])
+def test_the_first_shard_loads_and_the_next_hangs_later(cluster, seed):
+    first, other = cluster.start(2)
+    cluster.form(primaries=2)
+    first.run("SET", next(first.keys()), 1)
+    first.run("SAVE")
+    with contextlib.ExitStack() as stack:
+        audience = Audience(stack, other, seed)
+        first.kill()
+        audience.subscribe()
+        first.directives.append(("debug-hold-load", "yes"))
+        first.start(wait=False)
+        eventually(lambda: first.info()["loading"] == "1", "the node does not load")
+        assert str(first.ask("PUBLISH", "news", "lost")).startswith("LOADING")
+        audience.subscribe()
+        audience.publish()
+        first.run("DEBUG", "POINT", "RELEASE")
+        cluster.settle()
+        audience.wait_until_it_has_left(other)
+        with other.frozen():
+            audience.publish()
+
+
+def test_subscriptions_follow_a_hand_over(cluster):
+    first, other, replica = cluster.start(3)
+    cluster.form(primaries=2)
+    with contextlib.ExitStack() as stack:
+        audience = Audience(stack, other)
+        audience.subscribe()
+        replica.run("CLUSTER", "FAILOVER", "TAKEOVER")
+        eventually(lambda: audience.publisher.ask("PUBLISH", "probe", "") == 0 and "cmdstat_publish" in replica.info(), "PUBLISH stays")
+        audience.wait_until_it_has_left(first)
+        first.kill()
+        audience.publish()
