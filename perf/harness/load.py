@@ -1,6 +1,7 @@
 """`coronet bench` as the load: one run of it, what it reports, and what the run cost the server."""
 
 import contextlib
+import itertools
 import json
 import os
 import subprocess
@@ -26,6 +27,7 @@ KEY_PREFIX, KEY_DIGITS = b"key:", 12
 # Of one search, and its exit code.
 TRIALS_MAX, NO_RATE_FOUND = 60, 2
 PERCENTILES = {"P50": "p50", "P90": "p90", "P99": "p99", "P999": "p99.9", "Max": "max"}
+_seeds = itertools.count(1000, 1000)
 
 
 class LoadFailed(RuntimeError):
@@ -62,6 +64,8 @@ class Generator:
             line += ["--mget-keys", str(load.mget_keys)]
         if load.ttl:
             line += ["--ttl", str(load.ttl)]
+        if load.reseeds:
+            line += ["--seed", str(next(_seeds))]
         if load.cluster:
             line.append("--cluster")
         if rate:

@@ -21,7 +21,8 @@ class ScenarioError(ValueError):
 class Load:
     """What the load generator is told. Sizes in bytes, times in seconds; `per` is the units one operation counts as
     (an MGET of 20 keys counts as 20); with `round_trips` a run is so long, whatever time it takes. `misses` allows
-    them. `tool` is one of TOOLS; of `redis-benchmark` and `least`, `processes` copies run at once."""
+    them. `tool` is one of TOOLS; of `redis-benchmark` and `least`, `processes` copies run at once. With `reseeds`, each run
+    draws other keys than the runs before it."""
 
     mix: str = "get=95,set=5"
     command: str = ""
@@ -40,6 +41,7 @@ class Load:
     misses: bool = False
     tool: str = "bench"
     processes: int = 1
+    reseeds: bool = False
 
 
 @dataclass(frozen=True)

@@ -55,10 +55,12 @@ COLUMNS = {
 COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation", "short"), ("evicted", "evictedKeys", "count"),
                                           ("misses", "missShare", "percent")]
 COLUMNS["loaded"] = [column for column in COLUMNS["latency"] if column[0] not in ("p90 µs", "p99.9 µs", "max µs")] + [
+    ("CPU µs/op", "cpuMicrosPerOperation", "short"), ("reads that hit", "hitShare", "percent"),
+    ("writes that evict", "evictingShare", "percent"),
     ("op/s under the bound", "underBoundPerSecond", "count"), ("the same outside pauses", "underBoundOutsidePerSecond", "count")]
 # Kind -> (heading, metric): what a cell with `against` is compared in.
 COMPARED = {"generator": [("CPU", "generatorMicrosPerOperation"), ("offered", "operationsPerSecond")], "steady": [("p99", "latencyMicrosP99")],
-            "scaling": [("rate", "operationsPerSecond"), ("CPU", "cpuMicrosPerOperation")]}
+            "loaded": [("CPU", "cpuMicrosPerOperation")], "scaling": [("rate", "operationsPerSecond"), ("CPU", "cpuMicrosPerOperation")]}
 
 
 def whole(result: Result, has_targets: bool = True) -> str:

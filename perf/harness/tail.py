@@ -4,6 +4,7 @@ import os
 import re
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
@@ -16,8 +17,18 @@ from .load import Generator
 from .scenario import Load
 from .servers import Contender
 
-# The keys need somewhat more than maxmemory: most reads hit, and a write of a missing key evicts.
-LOAD = Load(mix="get=95,set=5", value_size="1024", keys=100_000, misses=True)
+# The keys that are read fill about a third of maxmemory. Four writes in five store a new key, whose name is two random keys joined,
+# and so evict another. The fifth writes a key that is read, which also brings back the few of those that were evicted.
+NEW_KEY = "SET __key____key__ __value__"
+LOAD = Load(command=f"95:GET __key__; 1:SET __key__ __value__; 4:{NEW_KEY}", value_size="1024", keys=30_000, misses=True, reseeds=True)
+# For a server without a memory limit, where every write overwrites.
+ALONE = replace(LOAD, command="", misses=False)
+HIT_SHARE_MIN, EVICTING_SHARE_MIN = 0.9, 0.5
+CHECKED_WRITES_MIN = 30_000
+# So many new keys exceed MAXMEMORY.
+FILLING_KEYS = 100_000
+# LRU cannot tell apart keys that were used within the same second.
+LRU_TICK_SECONDS = 1.1
 MAXMEMORY = "100mb"
 PIPELINES = (4, 8)
 SLOW_TURN_MICROS = 250
@@ -88,16 +99,14 @@ class Row:
 
 
 @contextmanager
-def loaded(binary: str, plan: Plan) -> Iterator[Contender]:
-    """A full primary on CPU 0. Its replica and its peer on the bus share the load's CPU."""
+def loaded(binary: str, plan: Plan, **directives: object) -> Iterator[Contender]:
+    """A full primary on CPU 0. Its replica and its peer on the bus share the load's CPU. `directives` are the primary's."""
     common = {"cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
-    primary = rig.node(
-        binary, (0,), maxmemory=MAXMEMORY, maxmemory_policy="allkeys-lru", appendonly="yes" if plan.has_aof else "no",
-        appendfsync="everysec", auto_aof_rewrite_percentage=0, **common,
-    )
+    own = {"maxmemory": MAXMEMORY, "maxmemory_policy": "allkeys-lru", "appendonly": "yes" if plan.has_aof else "no"} | directives
+    primary = rig.node(binary, (0,), appendfsync="everysec", auto_aof_rewrite_percentage=0, **own, **common)
     with primary, rig.node(binary, (rig.REPLICA_CPU,), **common) as peer, ExitStack() as stack:
         rig.form_cluster([primary], [peer])
-        plan.generator.populate(primary, LOAD)
+        fill(primary, plan.generator)
         if plan.replica == "node":
             rig.ask(peer, "CLUSTER", "REPLICATE", rig.ask(primary, "CLUSTER", "MYID"))
             rig.caught_up(peer, primary)
@@ -109,11 +118,41 @@ def loaded(binary: str, plan: Plan) -> Iterator[Contender]:
             rig.caught_up(peer, primary)
 
 
-def check(server: Contender) -> None:
-    """The runs so far were what they were meant to be."""
-    stats = server.info("stats")
-    if stats["sync_full"] != "0" or stats["evicted_keys"] == "0":
-        raise RuntimeError(f"{server.name} had {stats['sync_full']} full syncs and {stats['evicted_keys']} evictions")
+def fill(server: Contender, generator: Generator) -> None:
+    """Leaves the cache as LOAD does in the long run: full, and with the keys that are read as its most recently used."""
+    generator.run(server, replace(LOAD, command=NEW_KEY, connections=4, pipeline=50, round_trips=FILLING_KEYS // 50), 0)
+    time.sleep(LRU_TICK_SECONDS)
+    generator.populate(server, replace(ALONE, misses=True))
+
+
+def counts(server: Contender) -> Counter[str]:
+    """The statistics that `shares` needs. The floor has none."""
+    if server.name == "floor":
+        return Counter()
+    info = server.info("everything")
+    writes = info.get("cmdstat_set", "calls=0").partition(",")[0].removeprefix("calls=")
+    return Counter({name: int(info[name]) for name in ("keyspace_hits", "keyspace_misses", "evicted_keys")}, writes=int(writes))
+
+
+def shares(counted: Counter[str]) -> rig.Metrics:
+    """The share of the reads that hit, and the keys evicted per write. Empty without reads or writes."""
+    reads = counted["keyspace_hits"] + counted["keyspace_misses"]
+    if not reads or not counted["writes"]:
+        return {}
+    return {"hitShare": counted["keyspace_hits"] / reads, "evictingShare": counted["evicted_keys"] / counted["writes"]}
+
+
+def check(server: Contender, counted: Counter[str] | None = None) -> None:
+    """The runs so far, or those of `counted`, were what they were meant to be."""
+    if (syncs := server.info("stats")["sync_full"]) != "0":
+        raise RuntimeError(f"{server.name} had {syncs} full syncs")
+    counted = counts(server) if counted is None else counted
+    # Fewer writes may fit into the room that the full sync has left.
+    if counted["writes"] < CHECKED_WRITES_MIN:
+        return
+    hits, evicting = shares(counted).values()
+    if hits < HIT_SHARE_MIN or evicting < EVICTING_SHARE_MIN:
+        raise RuntimeError(f"on {server.name}, only {hits:.0%} of the reads hit and {evicting:.0%} of the writes evicted")
 
 
 def carried_rate(node: Contender, load: Load, plan: Plan) -> int:

@@ -2,49 +2,110 @@
 
 A cell with the option `rate` gives the latency at that rate, in `rounds` samples. A server that is overloaded is left out of the
 cells with higher rates and the same pipeline depth. A cell with `under-micros` gives the highest rate whose p99 is under that time.
-A cell with `servers` measures only those.
+A cell with `servers` measures only those. In a cell that is `alone`, the servers have none of those features and no memory limit.
+With `floor-writes`, another thread writes as much to the disk beside the floor as an AOF would.
 """
 
 import contextlib
+import itertools
+import os
+import tempfile
+import threading
+import time
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .. import lineup, tail
+from .. import capacity, lineup, tail
+from ..background import beside
 from ..results import Measurement
 from ..scenario import Cell, Load, Scenario
 from ..servers import Contender
+
+# Uses up the room that the full sync and the filling connections have left.
+WARM_REQUESTS = 100_000
+AOF_BYTES_PER_WRITE = 1080
+WRITE_INTERVAL_SECONDS = 0.005
 
 starts_own = True
 
 
 def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contender], run: Any) -> Iterator[Measurement]:
-    plan = tail.Plan(run.generator, rate=0, seconds=0, repeats=0)
+    def present(cell: Cell) -> list[Contender]:
+        return [server for server in servers if lineup.role(server.name) in cell.options.get("servers", scenario.servers)]
+
+    def key(server: Contender, cell: Cell) -> tuple[str, bool]:
+        return server.name, server.name == "floor" or cell.options.get("alone", False)
+
     with contextlib.ExitStack() as stack:
-        running = {
-            server.name: stack.enter_context(server if server.name == "floor" else tail.loaded(server.binary, plan)) for server in servers
-        }
-        overloaded_at: dict[tuple[str, int], float] = {}
-        for cell in cells:
-            load, rounds, rate = replace(tail.LOAD, pipeline=cell.load.pipeline), cell.options.get("rounds", 1), cell.options.get("rate", 0)
-            roles = cell.options.get("servers", scenario.servers)
-            for turn in range(rounds):
-                for name, server in running.items():
-                    if lineup.role(name) not in roles or rate > overloaded_at.get((name, load.pipeline), rate):
-                        continue
-                    detail: dict[str, Any] = {}
-                    if rate:
-                        metrics, _ = run.generator.measure(server, load, cell.load.seconds, rate)
-                        if tail.is_overloaded(metrics):
-                            overloaded_at[name, load.pipeline] = rate
-                    else:
-                        metrics, detail = _search(server, load, cell, run)
+        wanted = {key(server, cell): server for cell in cells for server in present(cell)}
+        running = {each: stack.enter_context((_alone if each[1] else _loaded)(server, run)) for each, server in wanted.items()}
+        overloaded_at: dict[tuple[Contender, int], float] = {}
+        totals: dict[Contender, Counter[str]] = defaultdict(Counter)
+        for cell, turn in _turns(cells):
+            rate = cell.options.get("rate", 0)
+            for name, is_alone in (key(server, cell) for server in present(cell)):
+                server, load = running[name, is_alone], replace(tail.ALONE if is_alone else tail.LOAD, pipeline=cell.load.pipeline)
+                if rate > overloaded_at.get((server, load.pipeline), rate):
+                    continue
+                before = Counter() if is_alone else tail.counts(server)
+                metrics, detail = (_search if "under-micros" in cell.options else _once)(server, load, cell, run)
+                if rate and tail.is_overloaded(metrics):
+                    overloaded_at[server, load.pipeline] = rate
+                if not is_alone:
+                    counted = tail.counts(server) - before
+                    metrics |= tail.shares(counted)
+                    # The trials of a search repeat each other's keys.
+                    totals[server] += Counter() if detail else counted
                     tail.settle(server)
-                    yield Measurement(scenario.name, cell.name, name, run.repetition * rounds + turn, metrics, detail)
-        # A short run is over before it has evicted anything.
-        for name, server in running.items():
-            if name != "floor" and not run.short:
-                tail.check(server)
+                yield Measurement(scenario.name, cell.name, name, run.repetition * cell.options.get("rounds", 1) + turn, metrics, detail)
+        for server, counted in totals.items():
+            tail.check(server, counted)
+
+
+def _turns(cells: Sequence[Cell]) -> Iterator[tuple[Cell, int]]:
+    """Each cell with each of its rounds. Neighbours with the same rate take turns, because they are compared."""
+    for _, group in itertools.groupby(cells, lambda cell: cell.options.get("rate")):
+        yield from sorted(((cell, turn) for cell in group for turn in range(cell.options.get("rounds", 1))), key=lambda pair: pair[1])
+
+
+@contextlib.contextmanager
+def _alone(server: Contender, run: Any) -> Iterator[Contender]:
+    with server:
+        run.generator.populate(server, tail.ALONE)
+        _warm(server, tail.ALONE, run)
+        yield server
+
+
+@contextlib.contextmanager
+def _loaded(server: Contender, run: Any) -> Iterator[Contender]:
+    with tail.loaded(server.binary, tail.Plan(run.generator, rate=0, seconds=0, repeats=0)) as node:
+        _warm(node, tail.LOAD, run)
+        tail.settle(node)
+        yield node
+
+
+def _warm(server: Contender, load: Load, run: Any) -> None:
+    run.generator.run(server, replace(load, pipeline=16, round_trips=WARM_REQUESTS // 16), 0)
+
+
+def _once(server: Contender, load: Load, cell: Cell, run: Any) -> tuple[dict[str, float], dict[str, Any]]:
+    rate = cell.options.get("rate", 0)
+    with beside(_write_like_aof, rate) if server.name == "floor" and cell.options.get("floor-writes") else contextlib.nullcontext():
+        return run.generator.measure(server, load, cell.load.seconds, rate)[0], {}
+
+
+def _write_like_aof(rate: float, done: threading.Event) -> None:
+    """Syncs once a second, first after half of one, so that a run of a second has its sync."""
+    with tempfile.TemporaryFile(buffering=0) as file:
+        began, syncs = time.monotonic(), 0
+        while not done.wait(WRITE_INTERVAL_SECONDS):
+            seconds = time.monotonic() - began
+            file.write(bytes(int(seconds * rate * capacity.WRITE_SHARE * AOF_BYTES_PER_WRITE) - file.tell()))
+            if round(seconds) > syncs:
+                os.fdatasync(file)
+                syncs += 1
 
 
 def _search(server: Contender, load: Load, cell: Cell, run: Any) -> tuple[dict[str, float], dict[str, Any]]:
