@@ -74,6 +74,9 @@ extension Shard {
         var handle = table.segment(atPrefix: compaction.prefix, arena.addresses)
         if compaction.bucket == 0 { handle = moveSegment(handle, &units) }
         let segment = Segment(handle, arena.addresses)
+        if compaction.bucket + 1 < Segment.bucketCount {
+            segment.bucket(compaction.bucket + 1).prefetchEntries(arena.addresses)
+        }
         moveEntries(of: segment.bucket(compaction.bucket), database, &units)
         compaction.bucket += 1
         guard compaction.bucket == Segment.bucketCount else { return }

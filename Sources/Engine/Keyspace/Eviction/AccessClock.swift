@@ -38,6 +38,7 @@ enum AccessClock {
         let counter = clock & 0xFF
         guard decayMinutes > 0 else { return counter }
         let elapsed = (minutes(now) &- (clock >> 8)) & 0xFFFF
+        if elapsed == 0 { return counter }
         let periods = elapsed / UInt32(clamping: decayMinutes)
         return periods >= counter ? 0 : counter - periods
     }

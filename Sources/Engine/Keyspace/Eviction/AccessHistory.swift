@@ -115,9 +115,13 @@ struct AccessHistory {
     }
 
     /// The hits after decay.
-    func hits(_ clock: UInt32) -> UInt32 {
-        let halvings = min(age(clock), contestedTicks) / halfLife
-        return halvings > 3 ? 0 : (clock & 7) >> halvings
+    @inline(__always) func hits(_ clock: UInt32) -> UInt32 {
+        // Three comparisons cost less than a division, and three halvings leave nothing.
+        let (age, life) = (UInt64(min(age(clock), contestedTicks)), UInt64(halfLife))
+        let first: UInt32 = age >= life ? 1 : 0
+        let second: UInt32 = age >= 2 &* life ? 1 : 0
+        let third: UInt32 = age >= 3 &* life ? 1 : 0
+        return (clock & 7) &>> (first &+ second &+ third)
     }
 
     /// The hits on the scale of Redis's LFU counter, for OBJECT FREQ and for files. A newcomer gets that counter's starting value.
@@ -133,7 +137,7 @@ struct AccessHistory {
     func touched(_ clock: UInt32) -> UInt32 { stamp | min(hits(clock) + 1, Self.hitsMax) }
 
     /// How good a victim the key is: more is better.
-    func score(_ clock: UInt32) -> UInt64 { score(clock, newcomerShare: newcomerShare) }
+    @inline(__always) func score(_ clock: UInt32) -> UInt64 { score(clock, newcomerShare: newcomerShare) }
 
     /// The score of a key in a set of keys, such as a key group, that has its own share of newcomers.
     @inline(__always) func score(_ clock: UInt32, newcomerShare: Int) -> UInt64 {
@@ -154,6 +158,6 @@ struct AccessHistory {
 
     /// The share of newcomers after one more sample: the mean over about the last 512.
     @inline(__always) static func share(_ share: Int, after clock: UInt32) -> Int {
-        share + ((clock & newcomer != 0 ? 65_536 : 0) - share) / 512
+        share &+ ((clock & newcomer != 0 ? 65_536 : 0) &- share) / 512
     }
 }

@@ -8,6 +8,9 @@ struct EvictionState: ~Copyable {
     var pool = EvictionPool()
     /// The reused buffer for the entries that an eviction samples.
     private var sample = EntrySample()
+    var ranking = SampleRanking()
+    /// How many more victims the last pass has sampled for, and when that was.
+    private var sampled = (choices: 0, at: UnixMillis(rawValue: 0))
     var history = AccessHistory()
     var lottery = DatabaseLottery()
     /// The entry that was written last, if it is still there.
@@ -28,6 +31,7 @@ struct EvictionState: ~Copyable {
     mutating func adopt(_ rules: EvictionRules) {
         if rules.policy != self.rules.policy { pool.removeAll() }
         self.rules = rules
+        sampled.choices = 0
         clock = rules.policy.clock
         if clock != .history { forgetGhosts() }
     }
@@ -43,6 +47,38 @@ struct EvictionState: ~Copyable {
     var samples: Int {
         let wanted = min(max(rules.samples, 1), 64)
         return clock == .history ? min(wanted * 3, 64) : wanted
+    }
+
+    /// Half of the pool stays for the next pass to compete with. A small shard samples for each victim.
+    func victimsPerPass(keys: Int) -> Int {
+        max(1, min(EvictionPool.capacity / 2, EntrySample.capacity / samples, keys / 128))
+    }
+
+    mutating func noteSampled(choices: Int, at now: UnixMillis) { sampled = (choices, now) }
+
+    /// Whether the last pass has sampled for one more victim. After 10 ms other keys may have become worse than those in the pool.
+    mutating func takeSampledChoice(at now: UnixMillis) -> Bool {
+        guard sampled.choices > 0, (0...10).contains(now.rawValue &- sampled.at.rawValue) else { return false }
+        sampled.choices -= 1
+        return true
+    }
+
+    /// Fills `ranking` with the scores of a sample.
+    mutating func rank(_ sample: EntrySample, _ addresses: AddressMap, at now: UnixMillis) {
+        if clock == .history {
+            var history = history
+            for index in 0..<sample.count {
+                let used = Entry(sample[index], addresses).header.clock
+                history.sampled(used)
+                ranking.set(index, score: history.score(used))
+            }
+            self.history = history
+        } else {
+            for index in 0..<sample.count {
+                ranking.set(index, score: score(Entry(sample[index], addresses).header.clock, at: now))
+            }
+        }
+        ranking.begin(count: sample.count)
     }
 
     /// Returns the empty sample buffer. The caller hands it to `giveBack` afterwards.

@@ -10,9 +10,8 @@ import Memory
 /// because each set is a FIFO queue. Many short fingerprints serve better than a few exact ones: between two uses of a useful key, a
 /// scan may evict more keys than the cache holds. One new key in 500 matches another key's fingerprint, and merely starts as a resident.
 struct GhostTable: ~Copyable {
-    private typealias Ghosts = InlineArray<16, UInt16>
-
     private let sheet: BlankSheet
+    private let start: Address
     private let sets: Int
 
     private static var ghostsPerSet: Int { 16 }
@@ -22,6 +21,8 @@ struct GhostTable: ~Copyable {
     init?(keys: Int) {
         let sets = max(8, keys / 8)
         guard let sheet = BlankSheet(words: sets * Self.wordsPerSet) else { return nil }
+        // Unsafe: the table owns the sheet, and `set` stays within it.
+        start = unsafe Address(sheet.start)
         self.sheet = sheet
         self.sets = sets
     }
@@ -32,50 +33,38 @@ struct GhostTable: ~Copyable {
     /// Whether the table has the right size for so many keys. If not, the caller replaces it, and loses its ghosts.
     func suits(keys: Int) -> Bool { keys <= sets * 11 && (keys >= sets || sets == 8) }
 
+    @inline(__always) func prefetch(_ hash: KeyHash) { set(hash).prefetch() }
+
     /// Remembers an evicted key, and drops the oldest ghost of its set.
     func remember(_ hash: KeyHash, hits: UInt32) {
         let set = set(hash)
-        var ghosts = ghosts(set)
-        for index in (1..<Self.ghostsPerSet).reversed() { ghosts[index] = ghosts[index - 1] }
-        ghosts[0] = fingerprint(hash) << 3 | UInt16(truncatingIfNeeded: min(hits, 7))
-        store(ghosts, set)
+        var carried = UInt64(fingerprint(hash)) << 3 | UInt64(min(hits, 7))
+        for index in 0..<Self.ghostsPerSet / 4 {
+            let four = set.load(UInt64.self, at: index &* 8)
+            set.store(four << 16 | carried, at: index &* 8)
+            carried = four >> 48
+        }
     }
 
     /// Removes a key's ghost and returns its hits; nil if the key has no ghost.
     func take(_ hash: KeyHash) -> UInt32? {
-        let set = set(hash)
-        let fingerprint = fingerprint(hash)
-        var ghosts = ghosts(set)
-        var index = 0
-        while index < Self.ghostsPerSet && ghosts[index] >> 3 != fingerprint { index += 1 }
-        if index == Self.ghostsPerSet { return nil }
-        let hits = UInt32(ghosts[index] & 7)
-        for place in index..<Self.ghostsPerSet - 1 { ghosts[place] = ghosts[place + 1] }
-        ghosts[Self.ghostsPerSet - 1] = 0
-        store(ghosts, set)
-        return hits
-    }
-
-    private func ghosts(_ set: Int) -> Ghosts {
-        var ghosts = Ghosts(repeating: 0)
-        for index in 0..<Self.wordsPerSet {
-            let word = sheet[set * Self.wordsPerSet + index]
-            ghosts[2 * index] = UInt16(truncatingIfNeeded: word)
-            ghosts[2 * index + 1] = UInt16(truncatingIfNeeded: word >> 16)
+        let (set, fingerprint) = (set(hash), fingerprint(hash))
+        for index in 0..<Self.ghostsPerSet {
+            let ghost = set.load(UInt16.self, at: index &* 2)
+            guard ghost >> 3 == fingerprint else { continue }
+            for place in index..<Self.ghostsPerSet - 1 {
+                set.store(set.load(UInt16.self, at: place * 2 + 2), at: place * 2)
+            }
+            set.store(UInt16(0), at: Self.ghostsPerSet * 2 - 2)
+            return UInt32(ghost & 7)
         }
-        return ghosts
+        return nil
     }
 
-    private func store(_ ghosts: Ghosts, _ set: Int) {
-        for index in 0..<Self.wordsPerSet {
-            sheet[set * Self.wordsPerSet + index] =
-                UInt32(ghosts[2 * index + 1]) << 16 | UInt32(ghosts[2 * index])
-        }
-    }
-
-    /// The index of a key's set: 32 bits of its hash, scaled to the number of sets.
-    private func set(_ hash: KeyHash) -> Int {
-        Int(truncatingIfNeeded: ((hash.rawValue >> 8 & 0xFFFF_FFFF) &* UInt64(sets)) >> 32)
+    /// A key's set: 32 bits of its hash, scaled to the number of sets.
+    @inline(__always) private func set(_ hash: KeyHash) -> Address {
+        let index = ((hash.rawValue >> 8 & 0xFFFF_FFFF) &* UInt64(truncatingIfNeeded: sets)) >> 32
+        return start + Int(truncatingIfNeeded: index) &* Self.ghostsPerSet &* 2
     }
 
     /// The top 13 bits of the hash, which `set` does not use. The result is never 0, because 0 marks an empty place.

@@ -21,7 +21,7 @@ extension Shard {
     public mutating func chooseVictim(at now: UnixMillis) -> Victim? { chooseVictim(at: now, scoring: 0) }
 
     /// The key to evict next among those with a score of at least `least` (see `score(of:at:)`). If such keys are rare, it gives up after
-    /// `roundsMax` samples.
+    /// the samples for `roundsMax` victims.
     package mutating func chooseVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
         guard holdsInternalKeys else { return chooseAnyVictim(at: now, scoring: least) }
         for attempt in 0..<256 {
@@ -159,35 +159,43 @@ extension Shard {
 
     // MARK: By how they are used
 
+    /// One pass samples for several victims, so that its cache misses overlap.
     private mutating func sampledVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
+        if eviction.takeSampledChoice(at: now), let victim = bestOfPool(at: now, scoring: least) {
+            return victim
+        }
+        let victims = eviction.victimsPerPass(keys: evictableCount)
         // Samples again if every candidate in the pool has been deleted, or scores below `least`.
-        for _ in 0..<(least == 0 ? 3 : Self.roundsMax) {
-            var left = eviction.samples
+        for _ in 0..<(least == 0 ? 3 : Self.roundsMax / victims) {
+            var left = eviction.samples * victims
             while left > 0, let database = randomDatabase() {
                 let count = eviction.lottery.hasChoice ? 1 : left
                 fillPool(count, from: database, at: now)
                 left -= count
             }
-            if let victim = bestOfPool(at: now, scoring: least) { return victim }
+            guard let victim = bestOfPool(at: now, scoring: least) else { continue }
+            eviction.noteSampled(choices: victims - 1, at: now)
+            return victim
         }
         // The samples have missed the few evictable keys, so any one of them will do.
         return least == 0 ? randomVictim() : nil
     }
 
     private mutating func fillPool(_ count: Int, from database: Int, at now: UnixMillis) {
+        let addresses = arena.addresses
         var sample = eviction.lendSample()
         defer { eviction.giveBack(sample) }
         take(count, from: database, into: &sample)
-        sample.prefetch(arena.addresses)
-        for index in 0..<sample.count {
-            let entry = Entry(sample[index], arena.addresses)
-            let clock = entry.header.clock
-            if eviction.clock == .history { eviction.history.sampled(clock) }
-            let score = score(clock, at: now)
-            guard eviction.pool.admits(score) else { continue }
+        sample.prefetch(addresses)
+        eviction.rank(sample, addresses, at: now)
+        // From the best down, so that no key is hashed and entered only to be displaced by the next.
+        while let (index, score) = eviction.ranking.takeBest(), eviction.pool.admits(score) {
+            let handle = sample[index]
+            let hash = hash(of: Entry(handle, addresses))
             eviction.pool.insert(
-                EvictionPool.Candidate(
-                    score: score, hash: hash(of: entry), handle: sample[index], database: UInt16(database)))
+                EvictionPool.Candidate(score: score, hash: hash, handle: handle, database: UInt16(database)))
+            prefetchCounts(hash, database)
+            arena.prefetchSpan(of: handle)
         }
     }
 
@@ -228,12 +236,12 @@ extension Shard {
     mutating func takeAny(_ wanted: Int, from database: Int, into sample: inout EntrySample) {
         let addresses = arena.addresses
         let random = eviction.takePlace()
-        guard eviction.rules.policy.isVolatile else {
+        let (expiring, all) = (databases[database].table.expiringCount, databases[database].table.count)
+        guard eviction.rules.policy.isVolatile, expiring < all else {
             databases[database].table.sample(wanted, random: random, into: &sample, addresses)
-            // Prefetches the next sample, which then loads while this victim is removed.
+            // Prefetches the next sample, which then loads while the victims of this one are removed.
             return databases[database].table.prefetchSample(wanted, random: eviction.nextPlace, addresses)
         }
-        let (expiring, all) = (databases[database].table.expiringCount, databases[database].table.count)
         if expiring * 8 < all {
             // A segment may have fewer than are wanted.
             for _ in 0..<wanted where sample.count < min(wanted, expiring) {

@@ -80,10 +80,17 @@ extension Shard {
             let segment = Segment(handle, addresses)
             var (homes, lowest) = segment.homes(before: over)
             if homes == 0 { budget -= 1 }
+            // Each home's entries load while those of the home before it are removed.
+            func prefetchFirst(of homes: UInt64) {
+                guard homes != 0 else { return }
+                HomeEntries(handle, home: homes.trailingZeroBitCount, addresses).prefetch(addresses)
+            }
+            prefetchFirst(of: homes)
             while homes != 0 {
                 let home = homes.trailingZeroBitCount
                 homes &= homes &- 1
                 if budget > 0 {
+                    prefetchFirst(of: homes)
                     let entries = HomeEntries(handle, home: home, addresses)
                     let count = expire(entries, before: over, atMost: budget, database)
                     removed += count
@@ -104,7 +111,6 @@ extension Shard {
         let addresses = arena.addresses
         var (due, count) = (entries, 0)
         due.bits = 0
-        entries.prefetch(addresses)
         entries.renewBound(addresses) { _, deadline, bit in
             guard DeadlineBound(deadline) < over, count < limit else { return true }
             due.bits |= bit

@@ -30,9 +30,15 @@ extension Shard {
         return hash
     }
 
-    /// Asks for the entry's first lines.
+    /// Asks for the entry's first lines, or for those that inserting the key would need.
     public func prefetchEntry(_ hash: KeyHash, in index: DatabaseIndex) {
-        databases[index].table.prefetchEntry(hash, arena.addresses)
+        if !databases[index].table.prefetchEntry(hash, arena.addresses) { prefetchCounts(hash, index.number) }
+    }
+
+    /// Asks for what changes besides the bucket when a key comes or goes.
+    @inline(__always) func prefetchCounts(_ hash: KeyHash, _ database: Int) {
+        databases[database].table.prefetchCounts(hash, arena.addresses)
+        eviction.ghosts?.prefetch(hash)
     }
 
     /// Asks for the rest of the entry: the processor sees only in the middle of each copy where it goes.

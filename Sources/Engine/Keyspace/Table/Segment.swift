@@ -33,6 +33,8 @@ import Memory
         nonmutating set { bucket(61).overflow = newValue }
     }
 
+    @inline(__always) func prefetchCounts() { unsafe Prefetch.line(bucket(61).base) }
+
     var count: Int {
         get { Int(counts & 0xFFFF) }
         nonmutating set { counts = counts & ~0xFFFF | UInt32(newValue) }

@@ -1,9 +1,8 @@
 import Memory
 
 extension Table {
-    /// Appends `wanted` entries, each about equally likely: windows of four slots in random buckets. A window costs one
-    /// cache miss for about three entries, and since it is as wide in a full bucket as in an empty one, no entry is
-    /// looked at less for lying in a crowd. An entry may come twice where there are few.
+    /// Appends `wanted` entries, each about equally likely: whole random buckets while they fit, and then windows of four slots. Either is as
+    /// wide in a full bucket as in an empty one, so no entry is looked at less for lying in a crowd. An entry may come twice where there are few.
     func sample(_ wanted: Int, random: UInt64, into sample: inout EntrySample, _ addresses: AddressMap) {
         if count == 0 { return }
         var random = random
@@ -11,7 +10,12 @@ extension Table {
         let began = sample.count
         for _ in 0..<8 + 4 * wanted where sample.count < full {
             let window = window(random, addresses)
-            window.segment.sampleWindow(at: window.place, until: full, into: &sample)
+            let bucket = window.segment.bucket(window.place / Bucket.slotCount)
+            if full - sample.count >= Bucket.slotCount {
+                sample.append(bucket, from: 0, slots: Bucket.slotCount, until: full)
+            } else {
+                sample.append(bucket, from: window.place % Bucket.slotCount, slots: 4, until: full)
+            }
             random = Self.following(random)
         }
         // Hardly anything there: one that there is.
@@ -22,7 +26,7 @@ extension Table {
     func prefetchSample(_ wanted: Int, random: UInt64, _ addresses: AddressMap) {
         if count == 0 { return }
         var random = random
-        for _ in 0..<1 + wanted / 3 {
+        for _ in 0..<min(1 + wanted / 3, 3 + wanted / 6) {
             let window = window(random, addresses)
             unsafe Prefetch.line(window.segment.bucket(window.place / Bucket.slotCount).base)
             random = Self.following(random)
@@ -40,18 +44,5 @@ extension Table {
     private static func following(_ random: UInt64) -> UInt64 {
         let mixed = (random &+ 0x9E37_79B9_7F4A_7C15) &* 0xD6E8_FEB8_6659_FD93
         return mixed ^ mixed >> 29
-    }
-}
-
-extension Segment {
-    /// Appends the entries of four slots that follow each other, around their bucket.
-    func sampleWindow(at place: Int, until full: Int, into sample: inout EntrySample) {
-        let bucket = bucket(place / Bucket.slotCount)
-        let busy = bucket.busy
-        var slot = place % Bucket.slotCount
-        for _ in 0..<4 where sample.count < full {
-            if busy >> UInt32(slot) & 1 != 0 { sample.append(bucket.handle(slot)) }
-            slot = slot == Bucket.slotCount - 1 ? 0 : slot + 1
-        }
     }
 }

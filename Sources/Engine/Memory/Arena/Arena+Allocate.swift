@@ -47,8 +47,20 @@ extension Arena {
             unlink(index, from: list)
             link(index, into: list &+ 1)
         }
+        prefetchFreeBlock(of: list, size: size)
         count(size, blocks: 1)
         return Handle(rawValue: granule)
+    }
+
+    /// Asks for both ends of the block that is allocated next. In a full cache, free blocks lie anywhere.
+    @inline(__always) private func prefetchFreeBlock(of list: Int, size: Int) {
+        guard case let index = unsafe lists[list], index != Span.none else { return }
+        let span = unsafe spans + Int(index)
+        guard unsafe span.pointee.freeHead != 0 else { return }
+        let granule = unsafe span.pointee.firstPage &<< pageGranuleShift &+ span.pointee.freeHead &- 1
+        let block = unsafe addresses.address(of: Handle(rawValue: granule))
+        unsafe Prefetch.line(block)
+        unsafe Prefetch.line(block + (size &- 1))
     }
 
     /// Refusals add up to 1 MiB. One of more than 256 KiB does not count, because evicting small keys hardly ever leaves such a gap.

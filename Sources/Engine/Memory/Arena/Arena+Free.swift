@@ -22,6 +22,13 @@ extension Arena {
         returnPagesUnlessPinned(index)
     }
 
+    /// Asks for the record that freeing an allocated block changes.
+    package func prefetchSpan(of handle: Handle) {
+        let page = handle.rawValue >> pageGranuleShift
+        precondition(page < frontier, "asking about a handle beyond the arena's frontier")
+        unsafe Prefetch.line(spans + Int(pageMap[Int(page)]))
+    }
+
     private mutating func freeInSlab(_ handle: Handle, _ index: UInt32) {
         let span = unsafe spans + Int(index)
         let sizeClass = unsafe span.pointee.sizeClass

@@ -15,6 +15,9 @@
         self.count = count
     }
 
+    /// The first word. All `count` of them are valid as long as the sheet is.
+    @unsafe package var start: UnsafeMutableRawPointer { unsafe UnsafeMutableRawPointer(words) }
+
     /// The word at an index.
     public subscript(index: Int) -> UInt32 {
         get {

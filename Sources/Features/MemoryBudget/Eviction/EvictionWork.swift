@@ -8,6 +8,8 @@ struct EvictionWork {
     var pending = 0
     /// `Shard.netStoredBytes` at the end of the last turn, from which growth is measured.
     var usedBytesBefore = 0
+    /// `Shard.changes` at the same moment.
+    var changesBefore: UInt64 = 0
     /// Bytes that have come from other cores since then. They are new to this shard, but not to the node.
     var movedInThisTurn = 0
     /// `Shard.netStoredBytes` at the last `Evictor.book`.

@@ -43,7 +43,7 @@ extension Evictor {
 
     /// The largest portion. Each core holds back less than one portion of debt, so all of them together hold back at most a 256th of the
     /// limit.
-    private var portionMax: Int { max(1, min(16 << 10, scale / 256 / coreCount)) }
+    var portionMax: Int { max(1, min(16 << 10, scale / 256 / coreCount)) }
 
     /// The debt at which a sleeping core is woken. All sleeping cores together owe at most a 128th of the limit.
     var debtWorthWaking: Int { max(1, min(64 << 10, scale / 128 / coreCount)) }

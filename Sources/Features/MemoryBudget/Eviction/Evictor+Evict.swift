@@ -42,29 +42,39 @@ extension Evictor {
         if pace == .ahead { work.pending += max(0, ahead.debt(forGrowth: growth) - work.freedThisTurn) }
         // Eviction never takes the used memory below 95 % of the limit, where eviction begins.
         let most = keepsDebts ? .max : ahead.used - MemoryPressure.floor(of: ahead.limit)
-        dealPending(atMost: most)
+        // A single core collects a portion too: most of the cost of evicting one key in a turn is that of cold caches.
+        if coreCount > 1 || scope != .all || work.pending >= portionMax { dealPending(atMost: most) }
         let dealsExcess = pressure.isOver && pace != .onDemand
         if dealsExcess { dealExcess(of: shard, at: instant) }
         // The key that was written last is not evicted in this turn, so that its writer can read it back. `volatile-ttl` is the exception,
         // since it must evict the key that expires first.
         let sparesNewest = growth > 0 && settings.policy != .volatileTTL
         let hasPaid = payDebt(
-            atMost: most, sparingNewest: sparesNewest, from: &shard, locks: locks, at: moment.now)
+            atMost: most, within: cyclesAhead(of: shard), sparingNewest: sparesNewest, from: &shard, locks: locks, at: moment.now)
         if !hasPaid { surveyIfDue(&shard, isEvicting: true, at: moment) }
         if dealsExcess, hasPaid || coreCount > 1 { dealExcess(of: shard, at: instant) }
         work.isBehind = shared.debt(of: id) > 0
     }
 
+    /// The turn's slice, and the time that its writes could have spent on eviction but have not. Without that, a turn of many writes
+    /// would fall behind, and each write of the next turn would have to make its own room, at twice the cost.
+    private func cyclesAhead(of shard: borrowing Shard) -> UInt64 {
+        guard scope == .all, settings.evictionCycles != .max else { return settings.evictionCycles }
+        let writes = Int64(clamping: shard.changes &- work.changesBefore)
+        let ofWrites = Cycles.ticks(micros: min(writes, EvictionWork.microsPerTurn))
+        return settings.evictionCycles &+ ofWrites - min(ofWrites, work.cyclesThisTurn)
+    }
+
     /// Evicts for a slice of time when a step releases the whole shard. No key is in use then, even if another step is waiting for the
     /// shard.
     mutating func evictBetweenSteps(on shard: inout Shard, at now: UnixMillis) {
-        _ = payDebt(atMost: .max, sparingNewest: false, from: &shard, locks: NoLocks(), at: now)
+        _ = payDebt(atMost: .max, within: settings.evictionCycles, sparingNewest: false, from: &shard, locks: NoLocks(), at: now)
     }
 
     /// Evicts for a slice of time to pay this core's debt. Returns false if no key here reaches the bar; the debt is then assigned to the
     /// cores again.
     private mutating func payDebt(
-        atMost most: Int, sparingNewest: Bool, from shard: inout Shard, locks: some KeyLocks,
+        atMost most: Int, within cycles: UInt64, sparingNewest: Bool, from shard: inout Shard, locks: some KeyLocks,
         at now: UnixMillis
     ) -> Bool {
         let debt = shared.debt(of: id)
@@ -81,7 +91,7 @@ extension Evictor {
         choice.freedBytesMax = min(most, debt + scale / 256)
         let needed = max(1, wanted * VictimSizes.one / yield)
         let freed = evict(
-            atLeast: needed, within: settings.evictionCycles, choice, from: &shard, locks: locks, at: now)
+            atLeast: needed, within: cycles, choice, from: &shard, locks: locks, at: now)
         work.isStuck = freed.isStuck
         let isPaid = freed.counted >= needed || freed.bytes >= choice.freedBytesMax
         let paid = isPaid ? wanted : min(wanted, freed.counted * yield / VictimSizes.one)

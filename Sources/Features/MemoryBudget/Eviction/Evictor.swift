@@ -57,7 +57,7 @@ package struct Evictor {
     mutating func forgetGrowth(of shard: borrowing Shard) {
         work.bookedBytes = shard.netStoredBytes(of: scope)
         (work.usedBytesBefore, work.freedThisTurn, work.cyclesThisTurn) = (work.bookedBytes, 0, 0)
-        work.movedInThisTurn = 0
+        (work.movedInThisTurn, work.changesBefore) = (0, shard.changes)
     }
 
     // MARK: The totals

@@ -230,7 +230,7 @@ extension ReplicationState {
         let offset = journal.tip.offset
         guard offset != servedOffset else { return StreamEnd(offset: offset, isNew: false) }
         servedOffset = offset
-        nextSend = isBatching ? inputs.moment.instant.advanced(byMicros: 500) : .past
+        nextSend = isBatching ? inputs.moment.instant.advanced(byMillis: 2) : .past
         if !feeds.isEmpty { noteStream(at: offset) }
         return StreamEnd(offset: offset, isNew: true)
     }
