@@ -56,6 +56,12 @@ extension Surroundings {
         hugePages = files.text("/sys/kernel/mm/transparent_hugepage/enabled").flatMap { text in
             text.split(separator: " ").first { $0.first == "[" }.map { String($0.dropFirst().dropLast()) }
         }
+        let zeroing = files.text("/proc/cmdline")?.split(separator: " ").last {
+            $0.hasPrefix("init_on_alloc=")
+        }
+        zeroesAllocations = zeroing.map {
+            ["1", "y", "yes", "on", "true"].contains($0.drop { $0 != "=" }.dropFirst().lowercased())
+        }
         let nodes = files.match("/sys/devices/system/node/node[0-9]*").count
         numaNodes = nodes > 0 ? nodes : nil
         numaBalancing = files.number("/proc/sys/kernel/numa_balancing")

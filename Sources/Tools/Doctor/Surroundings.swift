@@ -58,6 +58,8 @@ public struct Surroundings: Sendable {
     var groupMemoryBytes: UInt64?
     /// `always`, `madvise` or `never`.
     var hugePages: String?
+    /// The boot option `init_on_alloc`; nil if it is not given.
+    var zeroesAllocations: Bool?
     var numaNodes: Int?
     var numaBalancing: Int?
 

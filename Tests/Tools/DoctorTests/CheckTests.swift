@@ -173,6 +173,10 @@ import Testing
             } == .ok)
     }
 
+    @Test(arguments: [true, false, nil] as [Bool?]) func zeroingIsTheOperatorsChoice(isOn: Bool?) {
+        #expect(state("memory zeroing") { $0.zeroesAllocations = isOn } == .ok)
+    }
+
     @Test func hugePages() {
         let without = Settings.of(["--huge-pages", "no"])
         #expect(state("huge pages") { $0.hugePages = "never" } == .warn)

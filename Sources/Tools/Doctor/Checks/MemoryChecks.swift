@@ -26,6 +26,10 @@ extension Doctor {
             why:
                 "shard memory is already NUMA-local, so automatic balancing only adds page faults",
             look: numaBalancing),
+        Check(
+            name: "memory zeroing",
+            why: "init_on_alloc hardens the kernel, and costs CPU time for each socket buffer",
+            look: zeroing),
     ]
 
     /// Beside the data: connections' buffers, the program, the allocator's slack.
@@ -66,6 +70,16 @@ extension Doctor {
             remedy:
                 "sysctl -w vm.overcommit_memory=0, or --shard-reserve \(max(64, (left / UInt64(max(1, cores)) / 4) >> 20))mb"
         )
+    }
+
+    /// Either setting is a sound choice, so this never warns.
+    private static func zeroing(_ found: Surroundings, _: Settings) -> Verdict {
+        let choice = "the boot option init_on_alloc=0 trades that hardening for faster large replies"
+        return switch found.zeroesAllocations {
+        case true?: .ok("init_on_alloc is on; \(choice)")
+        case false?: .ok("init_on_alloc is off")
+        case nil: .ok("init_on_alloc has the kernel's default; if it is on, \(choice)")
+        }
     }
 
     private static func swap(_ found: Surroundings, _: Settings) -> Verdict {
