@@ -3,7 +3,7 @@
 /// - The file comes before the first directive, switches anywhere; `-h` or `-v` alone is `--help` or `--version`.
 /// - `--name` starts a directive; what follows is its values. The first argument after a name is a value even if it
 ///   starts with `--` (a password may), except after `--save`, where nothing means "never".
-/// - Name and value may come in one argument: `"--port 7000"`.
+/// - Name and value may come in one argument: `"--port 7000"` or `--port=7000`.
 public struct CommandLineOptions: Equatable, Sendable {
     /// What the program is asked to do instead of running; written as `--check-config` and so on, without a value.
     public enum Switch: String, Sendable, CaseIterable {
@@ -21,7 +21,7 @@ public struct CommandLineOptions: Equatable, Sendable {
             switch self {
             case .checkConfig: "validate the configuration, list ignored directives, and exit"
             case .version: "print the version and exit"
-            case .help: "print this help and exit"
+            case .help: "list every directive and exit; -h is shorter"
             case .describe: "print all directives as JSON and exit"
             }
         }
@@ -52,6 +52,8 @@ public struct CommandLineOptions: Equatable, Sendable {
         while let argument = rest.popFirst() {
             if !needsValue, let flag = Switch.allCases.first(where: { argument == "--" + $0.rawValue }) {
                 switches.insert(flag)
+            } else if !needsValue, let option = Option(joined: argument) {
+                options.append(option)
             } else if argument.hasPrefix("--") && !needsValue {
                 guard let words = ConfigLine.words(of: Array(argument.utf8.dropFirst(2))),
                     let name = words.first
@@ -76,5 +78,18 @@ public struct CommandLineOptions: Equatable, Sendable {
                 needsValue = false
             }
         }
+    }
+}
+
+extension CommandLineOptions.Option {
+    /// `--name=value`, whose value is taken as a separate argument would be. Nil for any other form.
+    fileprivate init?(joined argument: String) {
+        let bytes = argument.utf8.dropFirst(2)
+        guard argument.hasPrefix("--"), let sign = bytes.firstIndex(of: UInt8(ascii: "=")),
+            sign > bytes.startIndex, !bytes[..<sign].contains(where: ConfigLine.isSpace)
+        else { return nil }
+        self.init(
+            name: String(decoding: bytes[..<sign], as: UTF8.self),
+            values: [String(decoding: bytes[sign...].dropFirst(), as: UTF8.self)])
     }
 }

@@ -203,7 +203,8 @@ public struct ConfigLoad {
             }
         } catch {
             let failure = ConfigError(
-                place: place, text: "\(shown): \(error.text)" + ConfigLoad.given(values))
+                place: place,
+                text: "\(shown): \(error.text)" + ConfigLoad.given(values) + ConfigLoad.units(for: error))
             guard case .folder = directive.kind, values.count == 1 else { throw failure }
             folderError = failure
         }
@@ -244,6 +245,13 @@ public struct ConfigLoad {
 
     private static func given(_ values: [String]) -> String {
         values.isEmpty ? "" : " (given: \(values.map(ConfigLine.quoted).joined(separator: " ")))"
+    }
+
+    /// CONFIG SET answers in Redis's words alone, which name no unit.
+    private static func units(for complaint: Complaint) -> String {
+        complaint.text.hasPrefix("argument must be a memory")
+            ? "; give a whole number of bytes, kb, mb or gb (powers of 1024), or k, m or g (powers of 1000)"
+            : ""
     }
 
     /// The nearest name, when a slip of the finger explains the difference.

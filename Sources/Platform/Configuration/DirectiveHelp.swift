@@ -1,15 +1,37 @@
 /// What `coronet node --help` prints: every directive that has an effect, under its heading, with its default.
 public enum DirectiveHelp {
-    /// The whole text, without the last newline.
-    public static var text: String {
-        var lines = [
+    private static var usage: [String] {
+        let lines = [
             "usage: coronet node [redis.conf | -] [--directive value ...]",
             "",
             "Runs a cache node. The configuration file has redis.conf's syntax; '-' reads it from standard input.",
             "Every directive may also be given as --directive value ..., which overrides the file.",
             "",
         ]
-        lines += CommandLineOptions.Switch.allCases.map { padded("  --\($0.rawValue)", to: 19) + $0.help }
+        return lines
+            + CommandLineOptions.Switch.allCases.map { padded("  --\($0.rawValue)", to: 19) + $0.help }
+    }
+
+    /// What `-h` prints. It fits a screen.
+    package static var summary: String {
+        let examples = """
+
+            Examples:
+              A cache of 4 GB that writes no files:
+                coronet node --maxmemory 4gb --maxmemory-policy allkeys-s3fifo --save ""
+              Another port, a password, and every write in a log:
+                coronet node --port 6390 --requirepass secret --appendonly yes
+              Two cores, for Memcached clients too:
+                coronet node --cpus 0-1 --memcached-port 11211
+              The configuration of a Redis server, tried without starting:
+                coronet node redis.conf --check-config
+            """
+        return (usage + [examples]).joined(separator: "\n")
+    }
+
+    /// The whole text, without the last newline.
+    public static var text: String {
+        var lines = usage
         lines += [
             "",
             "Each directive is shown with its values and [default]; * means that CONFIG SET can change it.",

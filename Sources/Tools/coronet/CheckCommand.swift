@@ -38,7 +38,8 @@ extension CheckCommand {
         var check: Check
         do throws(CheckFailure) {
             check = try open()
-            for line in check.lines { Terminal.say(line) }
+            // A repair ends with its own verdict.
+            for line in check.lines where !fix || line != "damaged" { Terminal.say(line) }
             if fix {
                 for line in try check.fix() { Terminal.say(line) }
                 if !check.isWhole { check = try open() }

@@ -1,6 +1,7 @@
 /// The program. One binary, a subcommand for each thing it can be; this target only reads command lines and hands
 /// over to the modules.
 import ArgumentParser
+import Configuration
 import Service
 
 @main
@@ -17,6 +18,17 @@ struct Coronet: ParsableCommand {
 
     static func main() {
         CrashReport.install()
+        if let first = CommandLine.arguments.dropFirst().first, isForNode(first) {
+            exit(
+                withError: ValidationError(
+                    "To run a server, put 'node' first: coronet node [redis.conf] [--directive value ...]"))
+        }
         main(nil)
+    }
+
+    /// Whether a first argument is one that redis-server takes: a file or a directive.
+    private static func isForNode(_ argument: String) -> Bool {
+        guard argument.hasPrefix("-") else { return argument.contains { $0 == "." || $0 == "/" } }
+        return Directive.find(String(argument.dropFirst(2).prefix { $0 != "=" && $0 != " " })) != nil
     }
 }

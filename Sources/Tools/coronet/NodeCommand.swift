@@ -24,6 +24,7 @@ struct NodeCommand: ParsableCommand {
         do throws(ConfigError) {
             let line = try CommandLineOptions(arguments)
             Terminal.hideSecrets()
+            if arguments == ["-h"] { return Terminal.say(DirectiveHelp.summary) }
             if line.switches.contains(.help) { return Terminal.say(DirectiveHelp.text) }
             if line.switches.contains(.version) { return Terminal.say("coronet \(coronetVersion)") }
             if line.switches.contains(.describe) { return Terminal.say(DirectiveDescription.json) }

@@ -12,7 +12,7 @@ struct TopCommand: ParsableCommand {
     @Argument(
         help: ArgumentHelp("Any node of a cluster, or a standalone node.", valueName: "host:port"),
         transform: { try NodeAddress(parsing: $0) })
-    var node: NodeAddress
+    var node = NodeAddress(host: "127.0.0.1", port: 6379)
     @Option(help: "Seconds between two samples.")
     var interval = 1.0
     @Flag(help: "Print one view and exit.")

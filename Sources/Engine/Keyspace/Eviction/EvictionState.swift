@@ -58,7 +58,9 @@ struct EvictionState: ~Copyable {
 
     /// Whether the last pass has sampled for one more victim. After 10 ms other keys may have become worse than those in the pool.
     mutating func takeSampledChoice(at now: UnixMillis) -> Bool {
-        guard sampled.choices > 0, (0...10).contains(now.rawValue &- sampled.at.rawValue) else { return false }
+        guard sampled.choices > 0, (0...10).contains(now.rawValue &- sampled.at.rawValue) else {
+            return false
+        }
         sampled.choices -= 1
         return true
     }

@@ -50,7 +50,8 @@ extension Evictor {
         // since it must evict the key that expires first.
         let sparesNewest = growth > 0 && settings.policy != .volatileTTL
         let hasPaid = payDebt(
-            atMost: most, within: cyclesAhead(of: shard), sparingNewest: sparesNewest, from: &shard, locks: locks, at: moment.now)
+            atMost: most, within: cyclesAhead(of: shard), sparingNewest: sparesNewest, from: &shard,
+            locks: locks, at: moment.now)
         if !hasPaid { surveyIfDue(&shard, isEvicting: true, at: moment) }
         if dealsExcess, hasPaid || coreCount > 1 { dealExcess(of: shard, at: instant) }
         work.isBehind = shared.debt(of: id) > 0
@@ -68,13 +69,16 @@ extension Evictor {
     /// Evicts for a slice of time when a step releases the whole shard. No key is in use then, even if another step is waiting for the
     /// shard.
     mutating func evictBetweenSteps(on shard: inout Shard, at now: UnixMillis) {
-        _ = payDebt(atMost: .max, within: settings.evictionCycles, sparingNewest: false, from: &shard, locks: NoLocks(), at: now)
+        _ = payDebt(
+            atMost: .max, within: settings.evictionCycles, sparingNewest: false, from: &shard,
+            locks: NoLocks(), at: now)
     }
 
     /// Evicts for a slice of time to pay this core's debt. Returns false if no key here reaches the bar; the debt is then assigned to the
     /// cores again.
     private mutating func payDebt(
-        atMost most: Int, within cycles: UInt64, sparingNewest: Bool, from shard: inout Shard, locks: some KeyLocks,
+        atMost most: Int, within cycles: UInt64, sparingNewest: Bool, from shard: inout Shard,
+        locks: some KeyLocks,
         at now: UnixMillis
     ) -> Bool {
         let debt = shared.debt(of: id)

@@ -122,7 +122,7 @@ public struct LogCheck: FileCheck {
     private static func line(_ file: LogReport.File) -> String {
         if let error = file.error { return "\(file.path): \(error)" }
         let facts =
-            "\(file.size) bytes, \(file.records) records, \(file.hasSums ? "with" : "without") checksums"
+            "\(file.size) bytes, \(file.records) record\(file.records == 1 ? "" : "s"), \(file.hasSums ? "with" : "without") checksums"
         switch file.finding {
         case nil: return "\(file.path): \(file.size) bytes, a snapshot"
         case .whole(let end) where end < file.size:

@@ -107,7 +107,7 @@ extension CommandTable {
 
     @_optimize(none) @CommandFamily static var hotKeysSubcommands: [CommandSpec] {
         subcommand(
-            .hotkeysCount, "hotkeys|count", -2, [.noScript, .loading, .stale], .server, since: "1.0.0"
+            .hotkeysCount, "hotkeys|count", -2, [.noScript, .loading, .stale], .server, since: "0.2.0"
         )
         .summary("Lists so many of the most requested keys with their rates.", "O(N) in the number of cores")
         .also([.keyspace, .dangerous])

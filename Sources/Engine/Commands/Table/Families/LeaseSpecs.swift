@@ -1,7 +1,7 @@
 extension CommandTable {
     /// Stampede control and hot keys. Ours.
     @_optimize(none) @CommandFamily static var leases: [CommandSpec] {
-        CommandSpec(.leaseGet, "lease.get", -3, [.readonly, .fast], .string, since: "1.0.0")
+        CommandSpec(.leaseGet, "lease.get", -3, [.readonly, .fast], .string, since: "0.1.0")
             .summary(
                 "Reads a string; if it is missing or stale, gives one client a lease to load it.", "O(1)"
             )
@@ -13,7 +13,7 @@ extension CommandTable {
             )
             .runs(Leases.get)
         CommandSpec(
-            .leaseSet, "lease.set", -4, [.write, .denyOOM, .fast], .string, since: "1.0.0", propagates: .value
+            .leaseSet, "lease.set", -4, [.write, .denyOOM, .fast], .string, since: "0.1.0", propagates: .value
         )
         .summary("Stores a string if the lease is still valid.", "O(1)")
         .keys(.at(1, [.readWrite, .update]))
@@ -23,19 +23,19 @@ extension CommandTable {
         )
         .runs(Leases.set)
         CommandSpec(
-            .leaseRelease, "lease.release", 3, [.write, .fast], .string, since: "1.0.0", propagates: .value
+            .leaseRelease, "lease.release", 3, [.write, .fast], .string, since: "0.1.0", propagates: .value
         )
         .summary("Gives up a lease, so that another client can load the key.", "O(1)")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .integer("token"))
         .runs(Leases.release)
-        CommandSpec(.leaseVoid, "lease.void", 1, [.readonly], .server, since: "1.0.0")
+        CommandSpec(.leaseVoid, "lease.void", 1, [.readonly], .server, since: "0.2.0")
             .summary("Voids all leases of the selected database.", "O(N) in the number of leases")
             .also([.keyspace, .dangerous])
             .route(.everyShard(.ok))
             .tips("request_policy:all_shards", "response_policy:all_succeeded")
             .runs(Leases.voidAll)
-        CommandSpec(.hotkeys, "hotkeys", -1, [.noScript, .loading, .stale], .server, since: "1.0.0")
+        CommandSpec(.hotkeys, "hotkeys", -1, [.noScript, .loading, .stale], .server, since: "0.1.0")
             .summary("Lists this node's most requested keys with their rates.", "O(N) in the number of cores")
             .also([.keyspace, .dangerous])
             .tips("nondeterministic_output", "request_policy:all_nodes", "response_policy:special")

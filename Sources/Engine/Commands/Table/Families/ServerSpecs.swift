@@ -87,14 +87,14 @@ extension CommandTable {
                 subcommand(.memoryDoctor, "memory|doctor", 2, [], .server, since: "4.0.0")
                     .summary("Explains memory problems in prose.", "O(1)")
                     .tips("nondeterministic_output", "request_policy:all_shards", "response_policy:special")
-                subcommand(.memoryCurve, "memory|curve", -2, [], .server, since: "1.0.0")
+                subcommand(.memoryCurve, "memory|curve", -2, [], .server, since: "0.3.0")
                     .summary(
                         "Estimates the hit ratio with a quarter to four times maxmemory.",
                         "O(N) in the number of key groups"
                     )
                     .tips("nondeterministic_output", "request_policy:all_shards", "response_policy:special")
                     .arguments(.string("group").optional)
-                subcommand(.memorySample, "memory|sample", -3, [.noScript], .server, since: "1.0.0")
+                subcommand(.memorySample, "memory|sample", -3, [.noScript], .server, since: "0.3.0")
                     .summary("Lists random keys of each core with their sizes.", "O(N) in the count")
                     .also([.keyspace, .dangerous])
                     .tips("nondeterministic_output", "request_policy:all_shards", "response_policy:special")

@@ -1,7 +1,7 @@
 extension CommandTable {
     /// Invalidation by tag. Ours.
     @_optimize(none) @CommandFamily static var tags: [CommandSpec] {
-        CommandSpec(.tagSet, "tag.set", -5, [.write, .denyOOM], .string, since: "1.0.0", propagates: .value)
+        CommandSpec(.tagSet, "tag.set", -5, [.write, .denyOOM], .string, since: "0.2.0", propagates: .value)
             .summary(
                 "Stores a string with tags by which it can be invalidated.", "O(N) in the number of tags"
             )
@@ -14,7 +14,7 @@ extension CommandTable {
             )
             .runs(Tags.set)
         CommandSpec(
-            .tagInvalidate, "tag.invalidate", -2, [.write], .generic, since: "1.0.0", propagates: .verbatim
+            .tagInvalidate, "tag.invalidate", -2, [.write], .generic, since: "0.2.0", propagates: .verbatim
         )
         .summary(
             "Removes the keys that have one of the tags, or marks them stale, in the whole cluster.",
@@ -24,7 +24,7 @@ extension CommandTable {
         .arguments(.string("tag").multiple, .word("SOFT").optional)
         .runs(Tags.invalidate)
         CommandSpec(
-            .tagInvalidatePrefix, "tag.invalidateprefix", -2, [.write], .generic, since: "1.0.0",
+            .tagInvalidatePrefix, "tag.invalidateprefix", -2, [.write], .generic, since: "0.2.0",
             propagates: .verbatim
         )
         .summary(
@@ -36,7 +36,7 @@ extension CommandTable {
         .arguments(.string("prefix").multiple, .word("SOFT").optional)
         .runs(Tags.invalidate)
         CommandSpec(
-            .tagApply, "tag.apply", -5, [.write, .admin, .noScript], .server, since: "1.0.0",
+            .tagApply, "tag.apply", -5, [.write, .admin, .noScript], .server, since: "0.2.0",
             propagates: .verbatim
         )
         .summary("Invalidates tags on this node alone, for another node.", "As that invalidation")
