@@ -1,4 +1,4 @@
-"""The choices for a move from Redis or memcached: no TLS, a default user, Memcached clients, and joining a Redis Cluster.
+"""The playbook's choices: core ports, no TLS, a default user, Memcached clients, and joining a Redis Cluster.
 
 Ansible runs the role's tasks for the control machine and renders its templates. The nodes are processes on loopback, without systemd.
 """
@@ -10,11 +10,13 @@ import runpy
 import shlex
 import subprocess
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+import redis as redis_py
 
 from support import settings
 from support.cluster import Cluster
@@ -27,6 +29,9 @@ from support.waiting import wait_for
 
 Values = dict[str, Any]
 ALL = "~* &* +@all"
+#: The nodes share an address, so each needs its own base. It is not the main port + 1, which a node would take by default.
+CORE_PORT_BASE = "{{ coronet_settings.get('tls-port', coronet_settings.get('port')) + 2 }}"
+KEYS = [f"key{number}" for number in range(100)]
 join_plan = runpy.run_path(ROLE / "filter_plugins/coronet_plan.py")["coronet_join_plan"]
 
 
@@ -41,6 +46,7 @@ class Site:
         self.folder, self.cleanup, self.secrets = folder, cleanup, folder / "secrets"
         self.variables: Values = {"coronet_maxmemory": "64mb", "coronet_timeout_seconds": 60}
         self.ports = {zone: free_port() for zone in "abc"}
+        self.cpus = "0"
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
         (folder / "bin").mkdir()
         (folder / "bin/coronet").symlink_to(Path(settings.CORONET).resolve())
@@ -65,7 +71,7 @@ class Site:
 
     def play(self, tasks: list[Values], *options: str, fails: bool = False) -> str:
         port = "tls-port" if self.variables.get("coronet_tls", True) else "port"
-        own = SMALL_NODE | {"metrics-port": 0, "cpus": 0, "shutdown-on-sigterm": "nosave"}
+        own = SMALL_NODE | {"metrics-port": 0, "cpus": self.cpus, "shutdown-on-sigterm": "nosave"}
         hosts = {zone: {"coronet_zone": zone, "coronet_settings": own | {port: number}, "coronet_host": self.state(zone)}
                  for zone, number in self.ports.items()}
         shared = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "coronet_address": "127.0.0.1",
@@ -97,9 +103,9 @@ class Site:
                 (self.folder / zone / name).write_text(rendered[name])
         return rendered["credentials"]
 
-    def run(self, port: int, *arguments: str) -> subprocess.Popen[bytes]:
+    def run(self, port: int, *arguments: str, password: str = "") -> subprocess.Popen[bytes]:
         log = self.folder / f"{port}.log"
-        process = subprocess.Popen([settings.CORONET, *arguments], env=os.environ | {"REDISCLI_AUTH": ""},
+        process = subprocess.Popen([settings.CORONET, *arguments], env=os.environ | {"REDISCLI_AUTH": password},
                                    stdout=self.cleanup.enter_context(log.open("w")), stderr=subprocess.STDOUT)
         self.cleanup.enter_context(process)
         self.cleanup.callback(process.kill)
@@ -116,9 +122,12 @@ class Site:
     def start(self, **variables: Any) -> None:
         self.variables |= variables
         self.render()
-        for zone, port in self.ports.items():
-            (self.folder / zone / "node.conf").write_text(self.text(zone))
-            self.nodes[zone] = self.run(port, "node", str(self.folder / zone / "node.conf"))
+        for zone in self.ports:
+            self.start_node(zone)
+
+    def start_node(self, zone: str) -> None:
+        (self.folder / zone / "node.conf").write_text(self.text(zone))
+        self.nodes[zone] = self.run(self.ports[zone], "node", str(self.folder / zone / "node.conf"))
 
     def create(self) -> None:
         """With the role's login. The role itself refuses three nodes on one address."""
@@ -132,17 +141,107 @@ class Site:
             assert not password or connection.ask("AUTH", password) == b"OK"
             return connection.ask(*command)
 
+    def password(self, user: str) -> str:
+        return (self.secrets / f"{user}.password").read_text().strip()
+
+    def client(self, port: int, user: str, kind: Any = redis_py.Redis) -> Any:
+        """With TLS."""
+        return self.cleanup.enter_context(kind("127.0.0.1", port, username=user, password=self.password(user), socket_timeout=30,
+                                               ssl=True, ssl_ca_certs=str(self.secrets / "ca.crt")))
+
+    def tool(self, *arguments: str) -> subprocess.CompletedProcess[bytes]:
+        """`coronet cluster`, with the production guide's login."""
+        return subprocess.run([settings.CORONET, "cluster", *arguments, "--tls", "--cacert", self.secrets / "ca.crt", "--user", "admin"],
+                              env=os.environ | {"REDISCLI_AUTH": self.password("admin")}, stdin=subprocess.DEVNULL, timeout=120)
+
+    def proxy(self) -> redis_py.Redis:
+        """A client of a proxy that is started as in the production guide."""
+        port = free_port()
+        self.run(port, "proxy", "--port", str(port), "--cluster", f"127.0.0.1:{self.ports['a']}", "--tls", "--cacert",
+                 str(self.secrets / "ca.crt"), "--user", "proxy", password=self.password("proxy"))
+        return self.cleanup.enter_context(redis_py.Redis("127.0.0.1", port, username="app", password=self.password("app")))
+
 
 @pytest.fixture
-def site(tmp_path: Path) -> Iterator[Site]:
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    # Or redis-py reads all of the system's CAs for each connection.
+    monkeypatch.setenv("SSL_CERT_FILE", os.devnull)
     with contextlib.ExitStack() as cleanup:
         yield Site(tmp_path, cleanup)
 
 
+def write_and_read(client: Any, value: bytes) -> None:
+    assert all(client.set(key, value) for key in KEYS)
+    assert {client.get(key) for key in KEYS} == {value}
+
+
+def app_connections(admins: list[redis_py.Redis]) -> Counter[int]:
+    """By port."""
+    return Counter(int(each["laddr"].rpartition(":")[2]) for admin in admins for each in admin.client_list() if each["user"] == "app")
+
+
+def test_core_ports_have_tls_and_users_and_cost_the_connections_that_the_guide_says(site: Site) -> None:
+    site.cpus = "0-1"
+    site.start(coronet_core_port_base=CORE_PORT_BASE)
+    site.tool("create", *(f"127.0.0.1:{port}" for port in site.ports.values())).check_returncode()
+    admins = [site.client(port, "admin") for port in site.ports.values()]
+    core_ports = [port + 2 + core for port in site.ports.values() for core in range(2)]
+
+    write_and_read(site.client(core_ports[0], "app", redis_py.RedisCluster), b"direct")
+    direct = app_connections(admins)
+    assert direct == dict.fromkeys(core_ports, 1)
+    assert not any("errorstat_MOVED" in admin.info("errorstats") for admin in admins)
+    write_and_read(site.client(site.ports["a"], "app", redis_py.RedisCluster), b"forwarded")
+    assert app_connections(admins) - direct == dict.fromkeys(site.ports.values(), 1)
+    write_and_read(site.proxy(), b"proxied")
+    proxied = app_connections(admins) - direct
+    # The proxy has one more connection in all, on which it checks passwords.
+    assert all(proxied[port] >= 2 for port in core_ports) and sum(proxied[port] - 2 for port in core_ports) <= 1
+
+    with pytest.raises(redis_py.exceptions.NoPermissionError):
+        site.client(core_ports[1], "app").flushall()
+    stranger = subprocess.run([settings.REDIS_CLI, "-p", str(core_ports[1]), "--tls", "--cacert", site.secrets / "ca.crt", "DBSIZE"],
+                              capture_output=True, text=True, timeout=30)
+    assert "NOAUTH" in stranger.stdout
+    assert site.state("a")["connections"]["app"] == app_connections(admins[:1]).total()
+
+
+@pytest.mark.long
+def test_core_ports_are_turned_on_and_off_in_a_running_cluster(site: Site) -> None:
+    def restart_all(base: object, *clients: Any) -> None:
+        site.variables["coronet_core_port_base"] = base
+        site.render()
+        for zone, admin in zip(site.ports, admins, strict=True):
+            assert not list(filters.harmful_changes(site.state(zone)))
+            admin.config_set("shutdown-on-sigterm", "failover")
+            site.nodes[zone].terminate()
+            assert site.nodes[zone].wait(60) == 0
+            site.start_node(zone)
+            wait_for(lambda: site.tool("check", nodes[0]).returncode == 0, "the cluster does not recover", every=0.5)
+            for client in clients:
+                assert {client.get(key) for key in KEYS} == {b"kept"}
+                write_and_read(client, b"kept")
+
+    site.cpus = "0-1"
+    site.ports |= {zone: free_port() for zone in "def"}
+    site.start()
+    nodes = [f"127.0.0.1:{port}" for port in site.ports.values()]
+    site.tool("create", *nodes, "--replicas", "1").check_returncode()
+    admins = [site.client(port, "admin") for port in site.ports.values()]
+    proxy, forwarded = site.proxy(), site.client(site.ports["a"], "app", redis_py.RedisCluster)
+    write_and_read(proxy, b"kept")
+    restart_all(CORE_PORT_BASE, proxy, forwarded)
+    assert set(app_connections(admins)) - set(site.ports.values()), "the proxy uses no core port"
+    restart_all(CORE_PORT_BASE, proxy, site.client(site.ports["a"] + 2, "app", redis_py.RedisCluster))
+    restart_all(0, proxy, forwarded)
+
+
 def test_a_cluster_without_tls_has_a_default_user_with_a_password(site: Site) -> None:
     (site.secrets / "default.password").write_text("from-requirepass\n")
-    site.start(coronet_tls=False, coronet_default_user="password")
+    site.start(coronet_tls=False, coronet_default_user="password", coronet_core_port_base=CORE_PORT_BASE)
     site.create()
+    with Connection(("127.0.0.1", site.ports["a"] + 2)) as core:
+        assert core.ask("AUTH", "from-requirepass") == b"OK"
     assert not [*site.secrets.glob("*.crt"), *site.secrets.glob("*.key")]
     assert "tls" not in site.text("a").replace(str(site.folder), "") and "protected-mode" not in site.text("a")
     assert site.ask("a", "GET", "key").startswith("NOAUTH")
@@ -178,6 +277,7 @@ def test_memcached_clients_need_no_login(site: Site, has_tls: bool, rules: str) 
                coronet_proxy_port=port + 1)
     site.create()
     assert "\nprotected-mode no\n" in site.text("a") and not (site.secrets / "default.password").exists()
+    assert "core-port" not in site.text("a")
     [options] = [line.partition("=")[2] for line in shlex.split(site.text("a", "proxy.env"), comments=True) if line.startswith("OPTIONS=")]
     site.run(port, "proxy", *options.split())
     with Connection(("127.0.0.1", port)) as client:

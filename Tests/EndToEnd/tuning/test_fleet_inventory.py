@@ -68,6 +68,7 @@ def test_the_playbooks_fail(tmp_path, playbook, inventory, options, message):
     *[("coronet_default_user", state, "disabled, password or nopass") for state in (True, False, "on", "", None)],
     *[("coronet_default_user_rules", rules, "one line of ACL rules") for rules in ("", None, "~* NOPASS", ">secret +get", "+get\n+set")],
     *[("coronet_memcached_port", port, "from 1 to 65535") for port in (True, -1, 65536, "", "memcached")],
+    *[("coronet_core_port_base", port, "from 1 to 65535") for port in (True, "yes", 65536, "6400-6431")],
     ("coronet_proxy_port", 0, "from 1 to 65535"),
     *[("coronet_join", node, "address and port") for node in (True, None, "127.0.0.1", "localhost:6379", "127.0.0.1:0", ["127.0.0.1:1"])],
 ])
@@ -94,6 +95,11 @@ def test_a_wrong_name_or_value_is_named(name, value, problem):
     (NOPASS | {"coronet_memcached_port": 6380}, "coronet_proxy_port and coronet_memcached_port must be different"),
     (NOPASS | {"coronet_memcached_port": 11211, "coronet_settings": {"memcached-port": 11211}}, "and memcached-port must be different"),
     ({"coronet_default_user": "password", "coronet_memcached_port": 11211}, "must be nopass"),
+    ({"coronet_core_port_base": 6380}, ""),
+    ({"coronet_core_port_base": "7000", "coronet_settings": {"tls-port": 7000}}, "and tls-port must be different"),
+    (NOPASS | {"coronet_memcached_port": 11211, "coronet_core_port_base": "6400"}, ""),
+    (NOPASS | {"coronet_memcached_port": 11211, "coronet_core_port_base": 6380}, "coronet_proxy_port must be below"),
+    (NOPASS | {"coronet_memcached_port": 11211, "coronet_core_port_base": 11200}, "coronet_memcached_port must be below"),
 ])
 def test_variables_that_contradict_each_other_are_named(given: dict[str, object], conflict: str) -> None:
     assert problems(given, DEFAULTS) == []

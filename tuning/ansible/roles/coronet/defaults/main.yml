@@ -17,6 +17,8 @@ coronet_remove_users: []
 coronet_tls: true
 coronet_default_user: disabled
 coronet_default_user_rules: "~* &* +@all -@dangerous +info"
+# 0: the cores have no ports of their own.
+coronet_core_port_base: 0
 # 0: the hosts run no proxy.
 coronet_memcached_port: 0
 coronet_proxy_port: 6380

@@ -10,6 +10,10 @@ BOOLEANS = ("true", "false", "yes", "no", "on", "off", "1", "0")
 #: The units that a node reads.
 UNIT_BYTES = {"": 1, "b": 1, "k": 10**3, "kb": 2**10, "m": 10**6, "mb": 2**20, "g": 10**9, "gb": 2**30}
 MAXMEMORY = "0, or a size of at least 1mb with one of the units k, kb, m, mb, g and gb, such as 48gb"
+#: The most cores that a node can have.
+CORES_MAX = 1024
+NODE_PORTS = ("port", "tls-port", "metrics-port", "memcached-port", "cluster-port")
+PROXY_PORTS = ("coronet_memcached_port", "coronet_proxy_port")
 
 
 def is_line(value: object) -> bool:
@@ -85,7 +89,7 @@ def expected(name: str, value: Any, default: object) -> str:
         return "" if value in ("disabled", "password", "nopass") else "disabled, password or nopass"
     if name == "coronet_default_user_rules":
         return "" if is_permissions(value) else "one line of ACL rules, without on, off, nopass or a password"
-    if name == "coronet_memcached_port":
+    if name in ("coronet_memcached_port", "coronet_core_port_base"):
         return "" if str(value) == "0" or is_port(value) else "a port from 1 to 65535, or 0 for none"
     if name == "coronet_proxy_port":
         return "" if is_port(value) else "a port from 1 to 65535"
@@ -134,10 +138,24 @@ def join_conflicts(values: Mapping[str, Any]) -> Iterator[str]:
         yield "coronet_placement cannot be used with coronet_join, because the hosts join as replicas and no slot moves."
 
 
+def core_port_conflicts(values: Mapping[str, Any], settings: Mapping[str, Any]) -> Iterator[str]:
+    """The number of cores is not known yet. A node later checks all of its own ports, but it does not know the proxy's."""
+    base = int(values["coronet_core_port_base"])
+    if not base:
+        return
+    for name in NODE_PORTS:
+        if str(settings.get(name)) == str(base):
+            yield f"coronet_core_port_base and {name} must be different ports."
+    for name in PROXY_PORTS if int(values["coronet_memcached_port"]) else ():
+        if base <= int(values[name]) < base + CORES_MAX:
+            yield f"{name} must be below coronet_core_port_base or at least {CORES_MAX} above it, because each core takes a port."
+
+
 def coronet_conflicts(values: Mapping[str, Any], base_settings: Mapping[str, Any]) -> list[str]:
     """`values` has every variable, and each is valid alone. `base_settings` are the role's directives."""
     found = list(join_conflicts(values))
     settings = {str(name).lower(): value for name, value in (*base_settings.items(), *values["coronet_settings"].items())}
+    found += core_port_conflicts(values, settings)
     default_user = values["coronet_default_user"]
     if default_user == "nopass" and str(settings.get("protected-mode")).lower() not in ("false", "no"):
         found.append("protected-mode must be no while coronet_default_user is nopass, or the nodes would refuse all other hosts.")
@@ -146,8 +164,8 @@ def coronet_conflicts(values: Mapping[str, Any], base_settings: Mapping[str, Any
     if int(values["coronet_memcached_port"]):
         if default_user != "nopass":
             found.append("coronet_memcached_port serves clients that do not log in, so coronet_default_user must be nopass.")
-        taken = {str(settings.get(name)): name for name in ("port", "tls-port", "metrics-port", "memcached-port", "cluster-port")}
-        for name in ("coronet_memcached_port", "coronet_proxy_port"):
+        taken = {str(settings.get(name)): name for name in NODE_PORTS}
+        for name in PROXY_PORTS:
             if (other := taken.setdefault(str(values[name]), name)) != name:
                 found.append(f"{name} and {other} must be different ports.")
     return found

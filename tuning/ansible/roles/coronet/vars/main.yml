@@ -33,9 +33,12 @@ coronet_plain_settings:
   tls-auth-clients: []
   tls-cluster: []
   tls-replication: []
+coronet_core_port_settings: >-
+  {{ {'core-ports': true, ('tls-core-port-base' if coronet_tls | bool else 'core-port-base'): coronet_core_port_base} }}
 # While default has no password, protected mode would refuse the clients, the other nodes and the playbook.
 coronet_chosen_settings: >-
   {{ ({} if coronet_tls | bool else coronet_plain_settings)
+     | combine(coronet_core_port_settings if coronet_core_port_base | int > 0 else {})
      | combine({'protected-mode': false} if coronet_default_user == 'nopass' else {}) }}
 
 # The variables that must be the same on all hosts.
