@@ -17,6 +17,11 @@ def test_connections_are_steered_only_if_every_shard_has_a_queue(tmp_path, nodes
     assert f"connection-steering {steering}" in machine.run("config").splitlines()
 
 
+def test_cores_are_pinned_also_without_steering(tmp_path):
+    machine = FakeMachine(tmp_path, nodes=PLAIN).card(queues=2)
+    assert {"connection-steering no", "cpu-pinning yes"} <= set(machine.run("config").splitlines())
+
+
 def test_only_the_latency_mode_polls(tmp_path):
     machine = FakeMachine(tmp_path).card()
     assert "busy-poll-usecs 0" in machine.run("config").splitlines()
