@@ -31,6 +31,7 @@ def save_rewrite_and_restart(start, folder, rules, directives, **options):
             write(client(server))
             assert client(server).save()
         server.kill()
+        server.process = None
         server = start(directives, **options)
         connection = client(server)
         assert connection.mget(values) == list(values.values())
@@ -42,6 +43,7 @@ def save_rewrite_and_restart(start, folder, rules, directives, **options):
         assert connection.info("persistence")["aof_last_bgrewrite_status"] == "ok"
         write(connection)
         server.kill()
+        server.process = None
         server = start({**directives, "appendonly": "yes"}, **options)
         assert client(server).mget(values) == list(values.values())
         server.stop()
