@@ -49,7 +49,8 @@ import Testing
             Doctor.examine(.terrible, for: settings).filter { $0.name != "locked memory" }
             + Doctor.examine(newer, for: settings).filter { $0.name == "locked memory" }
         #expect(findings.count == Doctor.checks.count)
-        for finding in findings {
+        // Neither setting of init_on_alloc is wrong.
+        for finding in findings where finding.name != "memory zeroing" {
             #expect(finding.state == .warn || finding.state == .fail, "\(finding.name)")
             #expect(finding.remedy?.isEmpty == false, "\(finding.name)")
         }

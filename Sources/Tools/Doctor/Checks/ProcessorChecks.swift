@@ -5,7 +5,7 @@ extension Doctor {
         Check(
             name: "CPUs",
             why:
-                "each core's thread is pinned to one CPU; the node does not start if that CPU is not allowed",
+                "each core needs a CPU; the node does not start if one that cpus names is not allowed",
             look: cpus
         ),
         Check(
