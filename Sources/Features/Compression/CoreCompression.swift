@@ -46,6 +46,8 @@ package struct CoreCompression {
     /// How often this core counts among `freeingCores` until it has looked at that.
     private var looksOwed: UInt64 = 0
     private var countsAsFreeing = false
+    /// Since memory last became short.
+    private var hasAskedAllCores = false
 
     package init(_ settings: CompressionSettings, id: CoreID, coreCount: Int, node: NodeDictionaries) {
         (self.settings, self.coreCount, self.node) = (settings, coreCount, node)
@@ -95,21 +97,24 @@ package struct CoreCompression {
         }
     }
 
-    /// A write that nothing is evicted for needs so many bytes below `maxmemory`. If this returns true, the caller tells all cores
-    /// `expectWrite`; the write waits for them from here on.
+    /// A write that nothing is evicted for needs so many bytes below `maxmemory`, or a copy finds a limit passed, which cores that sleep do
+    /// not know yet. If this returns true, the caller tells all cores `expectWrite`; the write waits for them from here on.
     package mutating func requestRoom(_ bytes: Int, at instant: Instant) -> Bool {
-        guard settings.isOn, bytes > wanted.bytes || instant.advanced(byMillis: 100) >= wanted.until else {
-            return false
-        }
-        wanted = (bytes, instant.advanced(byMillis: 1000))
+        let isNew =
+            bytes == 0
+            ? !hasAskedAllCores : bytes > wanted.bytes || instant.advanced(byMillis: 100) >= wanted.until
+        guard settings.isOn, isNew else { return false }
+        hasAskedAllCores = true
+        if bytes > 0 { wanted = (bytes, instant.advanced(byMillis: 1000)) }
         node.freeingCores.value.wrappingAdd(UInt64(coreCount), ordering: .relaxed)
         return true
     }
 
     /// `run` has to follow.
     package mutating func expectWrite(of bytes: Int, at instant: Instant) {
-        wanted = (instant < wanted.until ? max(bytes, wanted.bytes) : bytes, instant.advanced(byMillis: 1000))
         looksOwed += 1
+        guard bytes > 0 else { return }
+        wanted = (instant < wanted.until ? max(bytes, wanted.bytes) : bytes, instant.advanced(byMillis: 1000))
     }
 
     /// The size of the shard at which a load ends its slice of this turn; nil while it waits for its values to be compressed. So data
@@ -174,6 +179,7 @@ package struct CoreCompression {
             if isExhausted || isFinishingLoad || settings.idleSeconds == 0 { urgency = .total }
         }
         if urgency > schedule.urgency { isWorthWaiting = true }
+        if urgency < schedule.urgency { hasAskedAllCores = false }
         schedule.follow(urgency)
         if shard.evicted != eviction.evicted, shard.changes != eviction.changes {
             eviction = (shard.evicted, shard.changes, instant.advanced(byNanoseconds: 1_000_000_000))

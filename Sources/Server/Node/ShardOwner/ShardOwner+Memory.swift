@@ -87,7 +87,7 @@ extension ShardOwner {
     ) -> Room? {
         guard isOverLimit(of: scope, with: bytesToFit, base) else { return .made }
         if hasMoreExpired, isCopy || !memory.hasKeysToEvict(in: scope, with: shard) { return .later }
-        if bytesToFit > 0, compression.requestRoom(bytesToFit, at: base.instant) {
+        if bytesToFit > 0 || isCopy, compression.requestRoom(bytesToFit, at: base.instant) {
             base.tellAllCores { state in
                 state.own.compression.expectWrite(of: bytesToFit, at: state.base.instant)
                 state.base.active.insert(.compression)
