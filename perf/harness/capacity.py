@@ -23,10 +23,13 @@ class Inputs:
     request_micros: float
     replicated_set_micros: float
     key_overhead_bytes: float
+    # The rate up to which a core keeps a latency goal.
+    core_rate: float = math.inf
 
     @property
     def cores(self) -> float:
-        return REQUESTS_PER_SECOND * (self.request_micros + WRITE_SHARE * self.replicated_set_micros) / 1e6 / UTILISATION
+        seconds = max((self.request_micros + WRITE_SHARE * self.replicated_set_micros) / 1e6, 1 / self.core_rate)
+        return REQUESTS_PER_SECOND * seconds / UTILISATION
 
     @property
     def gbps(self) -> float:

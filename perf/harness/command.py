@@ -3,6 +3,8 @@
 import argparse
 import importlib.util
 import os
+import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -79,6 +81,25 @@ def against_baseline(lines: Sequence[comparison.Line], scenarios: Sequence[str],
 def add_check_targets(made: argparse.ArgumentParser) -> None:
     """For a script whose targets depend so much on the machine that a miss fails it only on request."""
     made.add_argument("--check-targets", action="store_true", help="exit with 1 if Coronet misses a target")
+
+
+def add_other(made: argparse.ArgumentParser) -> None:
+    made.add_argument("--other", type=server_line, metavar="COMMAND",
+                      help="also measure this RESP server; {port}, {cores} and {megabytes} in its command line are filled in")
+
+
+def server_line(text: str) -> str:
+    """An argument type. The program's path becomes absolute, because servers run in folders of their own."""
+    if "{port}" not in text:
+        raise argparse.ArgumentTypeError("must contain {port}")
+    try:
+        text.format(port=0, cores=0, megabytes=0)
+    except (LookupError, AttributeError, ValueError):
+        raise argparse.ArgumentTypeError("only {port}, {cores} and {megabytes} may stand in braces") from None
+    program, *words = shlex.split(text)
+    if not (path := shutil.which(program)):
+        raise argparse.ArgumentTypeError(f"there is no program {program}")
+    return shlex.join([os.path.abspath(path), *words])
 
 
 def node_parser(description: str) -> argparse.ArgumentParser:

@@ -1,7 +1,7 @@
 """Which servers a scenario measures.
 
 A scenario names roles. `coronet` stands for the build under test and for a baseline build beside it. `redis` stands for the peers:
-Redis and Valkey, each without and with I/O threads.
+Redis and Valkey, each without and with I/O threads. `other` is any RESP server, given by its command line.
 """
 
 from collections.abc import Collection
@@ -9,7 +9,7 @@ from collections.abc import Collection
 ROLES = {
     "coronet": "coronet", "baseline": "coronet",
     "redis": "redis", "redis-io": "redis", "valkey": "redis", "valkey-io": "redis",
-    "memcached": "memcached", "floor": "floor", "hop-floor": "hop-floor",
+    "memcached": "memcached", "floor": "floor", "hop-floor": "hop-floor", "other": "other",
 }  # fmt: skip
 NAMES = tuple(ROLES)
 PEERS = tuple(name for name in NAMES if ROLES[name] == "redis")

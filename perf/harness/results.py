@@ -44,6 +44,13 @@ class Result:
                 part.measurements.append(each)
         return found
 
+    def without(self, server: str) -> "Result":
+        """As if that server had not taken part."""
+        return replace(
+            self, programs={name: each for name, each in self.programs.items() if name != server},
+            scenarios={name: each | {"servers": [one for one in each["servers"] if one != server]} for name, each in self.scenarios.items()},
+            measurements=[each for each in self.measurements if each.server != server])
+
     def values(self, scenario: str, cell: str, server: str, metric: str) -> dict:
         """Repetition -> value."""
         return {each.repetition: each.metrics[metric] for each in self._of(scenario, cell, server) if metric in each.metrics}

@@ -9,7 +9,7 @@ from pathlib import Path
 DIRECTORY = Path(__file__).resolve().parents[1] / "scenarios"
 SERVERS = ("coronet", "redis", "memcached", "floor")
 KINDS = ("cost", "count", "latency", "memory", "idle", "expiry", "snapshot", "load", "steady", "generator", "pauses", "resident", "waste",
-         "loaded", "production", "scaling", "defaults")
+         "loaded", "production", "scaling", "defaults", "full")
 TOOLS = ("bench", "redis-benchmark", "least", "prepared")
 
 
@@ -188,7 +188,7 @@ def _check(scenario: Scenario):
     """Every server is measured or said to be left out, and why; names are unique; `against` names a cell."""
     if scenario.kind not in KINDS:
         raise ValueError(f"kind is one of {', '.join(KINDS)}")
-    mentioned = [server for server in scenario.servers if server != "hop-floor"] + list(scenario.left_out)
+    mentioned = [server for server in scenario.servers if server not in ("hop-floor", "other")] + list(scenario.left_out)
     if sorted(mentioned) != sorted(SERVERS):
         raise ValueError(f"each of {', '.join(SERVERS)} stands once in servers or in left-out")
     names = [cell.name for cell in scenario.cells]

@@ -2,6 +2,7 @@
 
 import os
 import re
+import shlex
 import shutil
 import socket
 import sys
@@ -18,6 +19,8 @@ from support.server import Server, ServerFailed, free_port, raise_file_limit  # 
 
 RELEASE = ROOT / ".build" / "release"
 BUILDS = "tuning/build && tuning/build -c release --product floor"
+# For servers that need a limit: room for everything that the scenarios store.
+ROOMY_MEGABYTES = 12_000
 # Where each program comes from when it is not there.
 REMEDIES = {
     "coronet": BUILDS, "floor": BUILDS,
@@ -71,6 +74,11 @@ class Contender(Server):
     @property
     def address(self):
         return (self.host.address, self.port)
+
+    @property
+    def megabytes(self) -> int:
+        """The memory limit for servers that take no directives. A scenario with such a server gives `maxmemory` in `mb`."""
+        return int(str(dict(self.directives).get("maxmemory", 0)).removesuffix("mb")) or ROOMY_MEGABYTES
 
     def start(self, wait: bool = True):
         self.filled = None
@@ -141,7 +149,7 @@ class Contender(Server):
 
 
 class Memcached(Contender):
-    """Debian's memcached, one thread a core, room for everything that the scenarios store."""
+    """Debian's memcached, one thread a core."""
 
     protocol = "memcached"
     greeting = b"version\r\n"
@@ -149,7 +157,7 @@ class Memcached(Contender):
 
     def arguments(self) -> list:
         return [*self._pinned(), self.binary, "-l", self.host.address, "-p", str(self.port), "-U", "0", "-u", "root",
-                "-t", str(len(self.cpus)), "-m", "12000", "-c", "16384", "-I", "4m"]
+                "-t", str(len(self.cpus)), "-m", str(self.megabytes), "-c", "16384", "-I", "4m"]
 
     def statistics(self) -> dict:
         with socket.create_connection(self.address, 10) as connection:
@@ -172,6 +180,21 @@ class Memcached(Contender):
         return b"set %b 0 %d %d noreply\r\n%b\r\n" % (key, expires_at, len(value), value)
 
 
+class Other(Contender):
+    """Any RESP server with GET, SET, SETEX, ECHO and DBSIZE. Its command line has {port}, and may have {cores} and {megabytes}."""
+
+    def __init__(self, name: str, line: str, **options: object) -> None:
+        binary, *self.words = shlex.split(line)
+        super().__init__(name, binary, **options)
+
+    def arguments(self) -> list[str]:
+        fields = {"port": self.port, "cores": self.cores, "megabytes": self.megabytes}
+        return [*self._pinned(), self.binary, *(word.format_map(fields) for word in self.words)]
+
+    def used_memory(self) -> int:
+        return 0
+
+
 class Proxy(Contender):
     """`coronet proxy` in front of the cluster of `node`."""
 
@@ -191,23 +214,23 @@ class HopFloor(Contender):
 
 
 def make(name: str, binary: str, **options) -> Contender:
-    return {"memcached": Memcached, "hop-floor": HopFloor}.get(name, Contender)(name, binary, **options)
+    return {"memcached": Memcached, "hop-floor": HopFloor, "other": Other}.get(name, Contender)(name, binary, **options)
 
 
 def programs(names, coronet=None, floor=None, host=hosts.LOCAL, **given) -> dict:
     """The programs of the servers that exist on `host`, by name; says of the others what to do. `given`: paths of baseline, redis, valkey
-    and hop_floor."""
+    and hop_floor, and the command line of other."""
     places = {
         "coronet": coronet or RELEASE / "coronet", "floor": floor or RELEASE / "floor", "baseline": given.get("baseline"),
         "redis": given.get("redis") or os.environ.get("REDIS_SERVER"), "valkey": given.get("valkey") or settings.VALKEY,
         "memcached": shutil.which("memcached") or "/usr/bin/memcached", "hop-floor": given.get("hop_floor"),
     }
-    wanted = dict.fromkeys(lineup.program(name) for name in names)
+    wanted = dict.fromkeys(lineup.program(name) for name in names if name != "other")
     if "redis" in wanted and not places["redis"]:
         places["redis"] = settings.REDIS8 if host.exists(settings.REDIS8) else settings.REDIS
         if places["redis"] != settings.REDIS8:
             print(f"Redis 8 is not installed, so the system's redis-server stands in; get it by: {REMEDIES['redis']}", file=sys.stderr)
-    found = {}
+    found = {"other": given["other"]} if given.get("other") else {}
     for name in wanted:
         # Servers run in folders of their own.
         if places[name] and host.exists(path := str(Path(places[name]).absolute())):
@@ -219,6 +242,8 @@ def programs(names, coronet=None, floor=None, host=hosts.LOCAL, **given) -> dict
 
 def identity(name: str, binary: str, host=hosts.LOCAL) -> dict:
     """The version and the hash of a program: what a result was measured with, without saying where it lay."""
+    if name == "other":
+        binary = shlex.split(binary)[0]
     flag = {"coronet": "--version", "redis": "--version", "memcached": "-V"}.get(lineup.role(name))
     version = next(iter(re.findall(r"\d+(?:\.\d+)+", host.output(binary, flag))), "") if flag else ""
     return {"version": version, "sha256": host.output("sha256sum", binary)[:16]}

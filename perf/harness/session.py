@@ -66,7 +66,8 @@ class Run:
 
     def _described(self, scenario) -> dict:
         """With the servers that play its roles; a role that none plays stays, and is reported as not measured."""
-        names = [name for role in scenario.servers for name in lineup.of([role], self.programs, scenario.io_threads) or [role]]
+        roles = [role for role in scenario.servers if role != "other" or role in self.programs]
+        names = [name for role in roles for name in lineup.of([role], self.programs, scenario.io_threads) or [role]]
         return results.describe(scenario) | {"servers": names}
 
     def _repeats(self, scenario) -> int:

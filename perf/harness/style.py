@@ -16,7 +16,7 @@ COLOURS = {
     "coronet": ("#0b6bcb", "#58a6ff"), "redis": ("#c8324a", "#ff7b86"), "memcached": ("#a86a00", "#e3b341"), "floor": ("#697386", "#98a4b5"),
     "ink": ("#1b2430", "#e6edf3"), "quiet": ("#5c6775", "#9aa7b4"), "grid": ("#e3e8ee", "#2b3440"), "ground": ("#ffffff", "#12171e"),
     "baseline": ("#0f8a8a", "#56d4d4"), "redis-io": ("#7d1a2c", "#ffb8be"), "valkey": ("#8250df", "#bc8cff"), "valkey-io": ("#4c2889", "#e2c5ff"),
-    "hop-floor": ("#3d4654", "#c9d1d9"),
+    "hop-floor": ("#3d4654", "#c9d1d9"), "other": ("#2f7d32", "#7ee787"),
 }
 # Stand for the colours above while matplotlib draws; found again in what it writes.
 PLACEHOLDERS = {name: f"#0102{index:02x}" for index, name in enumerate(COLOURS, 3)}

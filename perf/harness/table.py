@@ -50,6 +50,8 @@ COLUMNS = {
                 ("generator's CPU µs/op", "generatorMicrosPerOperation", "short"), ("hops/op", "hopsPerOperation", "short")],
     "defaults": [("op/s", "operationsPerSecond", "count"), ("p99 µs", "latencyMicrosP99", "short"),
                  ("client's preemptions/op", "clientPreemptionsPerOperation", "exact"), ("µs/op", "cpuMicrosPerOperation", "short")],
+    "full": [("µs/op", "cpuMicrosPerOperation", "short"), ("op/s", "operationsPerSecond", "count"),
+             ("writes that evict", "evictingShare", "percent"), ("resident", "residentBytes", "bytes")],
     "waste": [("used", "usedBytes", "bytes"), ("resident", "residentBytes", "bytes"), ("resident / used", "residentPerUsed", "exact")],
 }
 COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation", "short"), ("evicted", "evictedKeys", "count"),
@@ -154,7 +156,7 @@ def _gains(result: Result, name: str) -> list[str]:
 def _cost_rows(result: Result, name: str) -> tuple:
     """One row a cell: CPU time by server, ratios, rates, system calls."""
     scenario, measured = result.scenarios[name], result.servers(name)
-    others = [other for other in ("baseline", "memcached", "floor", "hop-floor") if other in measured and "coronet" in measured]
+    others = [other for other in ("baseline", "memcached", "other", "floor", "hop-floor") if other in measured and "coronet" in measured]
     has_peer = "coronet" in measured and any(peer in measured for peer in lineup.PEERS)
     is_remote = result.environment["network"].get("remote", False)
     beside = any(cell["against"] for cell in scenario["cells"])

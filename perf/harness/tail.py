@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field, replace
 from statistics import median
 
+from . import secured
 from .background import beside
 from .distributed import rig
 from .distributed.sink import acknowledging_replica
@@ -25,8 +26,8 @@ LOAD = Load(command=f"95:GET __key__; 1:SET __key__ __value__; 4:{NEW_KEY}", val
 ALONE = replace(LOAD, command="", misses=False)
 HIT_SHARE_MIN, EVICTING_SHARE_MIN = 0.9, 0.5
 CHECKED_WRITES_MIN = 30_000
-# So many new keys exceed MAXMEMORY.
-FILLING_KEYS = 100_000
+# With the keys that are read, so many new ones exceed MAXMEMORY.
+FILLING_KEYS = 70_000
 # LRU cannot tell apart keys that were used within the same second.
 LRU_TICK_SECONDS = 1.1
 MAXMEMORY = "100mb"
@@ -46,6 +47,9 @@ class Plan:
     repeats: int
     has_aof: bool = True
     replica: str = "node"
+    policy: str = "allkeys-lru"
+    has_tls: bool = False
+    cores: int = 1
 
 
 def is_overloaded(metrics: Mapping[str, float]) -> bool:
@@ -99,12 +103,17 @@ class Row:
 
 
 @contextmanager
-def loaded(binary: str, plan: Plan, **directives: object) -> Iterator[Contender]:
-    """A full primary on CPU 0. Its replica and its peer on the bus share the load's CPU. `directives` are the primary's."""
+def loaded(binary: str, plan: Plan) -> Iterator[Contender]:
+    """A full primary from CPU 0 on. Its replica and its peer on the bus share the load's CPU."""
     common = {"cluster_enabled": "yes", "repl_diskless_sync_delay": 0}
-    own = {"maxmemory": MAXMEMORY, "maxmemory_policy": "allkeys-lru", "appendonly": "yes" if plan.has_aof else "no"} | directives
-    primary = rig.node(binary, (0,), appendfsync="everysec", auto_aof_rewrite_percentage=0, **own, **common)
-    with primary, rig.node(binary, (rig.REPLICA_CPU,), **common) as peer, ExitStack() as stack:
+    primary = rig.node(
+        binary, range(plan.cores), maxmemory=MAXMEMORY, maxmemory_policy=plan.policy, appendonly="yes" if plan.has_aof else "no",
+        appendfsync="everysec", auto_aof_rewrite_percentage=0, **common,
+    )
+    peer = rig.node(binary, (rig.REPLICA_CPU,), **common)
+    for server in (primary, peer) if plan.has_tls else ():
+        secured.offer(server, between_nodes=True)
+    with primary, peer, ExitStack() as stack:
         rig.form_cluster([primary], [peer])
         fill(primary, plan.generator)
         if plan.replica == "node":
@@ -120,9 +129,18 @@ def loaded(binary: str, plan: Plan, **directives: object) -> Iterator[Contender]
 
 def fill(server: Contender, generator: Generator) -> None:
     """Leaves the cache as LOAD does in the long run: full, and with the keys that are read as its most recently used."""
-    generator.run(server, replace(LOAD, command=NEW_KEY, connections=4, pipeline=50, round_trips=FILLING_KEYS // 50), 0)
+
+    def send(command: str, count: int, distribution: str = "sequential") -> None:
+        load = replace(LOAD, command=command, distribution=distribution, connections=1, pipeline=200, round_trips=count // 200)
+        generator.run(server, load, 0)
+
+    send("SET __key__ __value__", LOAD.keys)
+    # S3-FIFO keeps only keys that have been read.
+    send("GET __key__", 2 * LOAD.keys)
+    send(NEW_KEY, FILLING_KEYS, "uniform")
     time.sleep(LRU_TICK_SECONDS)
-    generator.populate(server, replace(ALONE, misses=True))
+    send("GET __key__", LOAD.keys)
+    send("SET __key__ __value__ NX", LOAD.keys)
 
 
 def counts(server: Contender) -> Counter[str]:
@@ -131,7 +149,7 @@ def counts(server: Contender) -> Counter[str]:
         return Counter()
     info = server.info("everything")
     writes = info.get("cmdstat_set", "calls=0").partition(",")[0].removeprefix("calls=")
-    return Counter({name: int(info[name]) for name in ("keyspace_hits", "keyspace_misses", "evicted_keys")}, writes=int(writes))
+    return Counter({name: int(info[name]) for name in ("keyspace_hits", "keyspace_misses", "evicted_keys")} | {"writes": int(writes)})
 
 
 def shares(counted: Counter[str]) -> rig.Metrics:

@@ -37,7 +37,7 @@ def test_a_lower_rate_under_the_latency_bound_is_found():
     before, after = (results.read(COMPARE.parent / "charts/headline.json") for _ in range(2))
     for result, factor in ((before, 1), (after, 2)):
         for each in result.measurements:
-            if metric in each.metrics:
+            if each.scenario == "headline-latency" and (metric in each.metrics or each.cell == "50,000/s"):
                 each.metrics[metric] = (1 + each.repetition) * (factor if each.server == "coronet" else 1)
     assert verdicts(before, after, metric) == {"worse"} and verdicts(before, before, metric) == {"same"}
 

@@ -2,12 +2,13 @@
 
 import copy
 import math
+import re
 import subprocess
 import sys
 
 import pytest
 
-from harness import capacity, published, results, servers, table
+from harness import capacity, figures, published, results, scenario, servers
 from support import peers, settings
 
 
@@ -33,39 +34,72 @@ def stored():
     return results.read(servers.ROOT / published.SAMPLES)
 
 
-def test_the_readme_shows_the_stored_samples(stored):
-    part = published.headline(stored)
-    assert part in (servers.ROOT / "README.md").read_text()
-    assert len(rows(part)) <= 6 and part.count("![") == 1 and "pauses" not in part and "Floor" not in part
+def checked_ratios(root):
+    """Divides as a reader would, in each column of the users' pages that is headed `A / B`. Returns how many it checked."""
+    text = "\n".join((root / page).read_text() for page in published.PAGES if not page.startswith("perf/"))
+    count = 0
+    for block in re.findall(r"(?m)(?:^\|.*\n)+", text):
+        head, _, *lines = ([cell.strip() for cell in line.lower().split("|")[2:-1]] for line in block.splitlines())
+        names = [re.sub(r" [\d.]+$", "", title) for title in head]
+        for line in lines if any(" / " in name for name in names) else []:
+            found = {name: re.match(r"(?:≥ )?([\d,.]+)", cell) for name, cell in zip(names, line, strict=True)}
+            row = {name: float(each[1].replace(",", "")) for name, each in found.items() if each}
+            others = [row[name] for name in ("redis", "valkey", "memcached") if name in row]
+            row |= {"lowest peer": min(others, default=0), "highest peer": max(others, default=0)}
+            for name in filter(lambda name: " / " in name, row):
+                above, below = name.split(" / ")
+                assert row[name] == round(row[above] / row[below], 2), (name, line)
+                count += 1
+    assert not re.search(r"\d\.\d+ (times|×|of)\s", text), "a ratio without its figures"
+    return count
+
+
+def test_each_ratio_is_the_quotient_of_the_figures_beside_it():
+    assert checked_ratios(servers.ROOT) >= 20
+
+
+@pytest.mark.parametrize("page", published.PAGES)
+def test_the_pages_show_the_stored_samples(stored, page):
+    for make in published.PAGES[page].values():
+        assert make(stored) in (servers.ROOT / page).read_text()
+
+
+def test_the_readme_has_one_chart_and_one_table():
+    section = (servers.ROOT / "README.md").read_text().partition("\n## Performance")[2].partition("\n## ")[0]
+    assert section.count("![") == section.count("\n| ---") == section.count("goal is") == 1
 
 
 def test_a_row_without_samples_is_left_out(stored):
-    others = (each for each in stored.measurements if each.scenario not in (published.SECOND_CORE, published.SCALING))
-    stored.measurements = [each for each in others if each.cell != published.PARTIAL]
+    before = rows(published.headline(stored))
+    stored.measurements = [each for each in stored.measurements if each.scenario != published.SCALING]
     part = published.headline(stored)
-    assert len(rows(part)) == 4 and "mixed" not in part and "core ports" not in part
+    assert len(rows(part)) == len(before) - 3 and "core ports" not in part
 
 
-def test_the_readme_says_that_a_xeon_misses_the_goal_only_while_the_samples_agree(stored):
-    if all(word in stored.environment["cpu"] for word in ("Xeon", "2.00GHz")) and "meets the goal" in published.headline(stored):
-        assert "Xeon misses it" not in (servers.ROOT / "README.md").read_text()
+@pytest.mark.parametrize(("samples", "text"), [
+    ([], ""), ([100], "100"), ([98, 100, 103], "100"), ([80, 100, 130], "100 (80–130)"), ([0, 0, 5], "0 (0–5)"),
+    ([90, 100, math.inf], "100 (90–overloaded)"), ([math.inf] * 3, "overloaded"),
+])  # fmt: skip
+def test_an_unsteady_figure_shows_its_range(samples, text):
+    assert figures.figure(samples, figures.whole) == text
+
+
+def test_the_plan_follows_from_the_measured_rate(stored):
+    planning = scenario.read(scenario.DIRECTORY / f"{published.PLANNING}.toml")
+    stored.scenarios[planning.name] = results.describe(planning)
+    stored.measurements = [each for each in stored.measurements if each.scenario != planning.name]
+    for cell in planning.cells:
+        p99 = 999 if cell.options.get("rate", 0) <= 100_000 else 5000
+        metrics = {published.P99: p99, "latencyMicrosP50": 1, "unsentShare": 0, "cpuMicrosPerOperation": 3 * cell.setup.cores}
+        stored.measurements.append(results.Measurement(planning.name, cell.name, "coronet", 0, metrics))
+    assert "1 ms |  | 100,000 |" in published.plan_inputs(stored)
+    assert "| Cores of all primaries | 1,000 | 1,000 | 1,667 |" in published.plan_example(stored)
 
 
 @pytest.mark.parametrize("page", published.PAGES)
 def test_every_page_names_the_measured_version(stored, page):
     stored.programs["coronet"]["version"] = "9.8.7"
     assert any("Coronet 9.8.7" in make(stored) for make in published.PAGES[page].values())
-
-
-def test_core_ports_stand_beside_the_main_port_and_separate_nodes(stored):
-    stored.scenarios[published.SCALING] = {}
-    stored.measurements = [each for each in stored.measurements if each.scenario != published.SCALING]
-    for cell, rate, micros in [("one core", 11e5, 0.9), ("main port", 14e5, 1.5), ("core ports", 19e5, 1.2), ("two nodes", 20e5, 1)]:
-        metrics = {"operationsPerSecond": rate, "cpuMicrosPerOperation": micros}
-        stored.measurements.append(results.Measurement(published.SCALING, cell, "coronet", 0, metrics))
-    part = published.headline(stored)
-    assert "main port | 1,400,000 | 0.70 |" in part and "core ports | 1,900,000 | 0.95 |" in part
-    assert "1.25 times as much CPU time" in part
 
 
 @pytest.mark.parametrize(("micros", "rate"), [((100, 500, 2000), 250), ((500, 2000, 500), 150), ((1000, 1, 1), 0), ((1, 2, 3), math.inf)])
@@ -102,30 +136,24 @@ def test_the_capacity_formula():
 def test_the_pages_and_the_chart_show_the_samples(tmp_path):
     peers.redis8()
     peers.valkey9()
-    options = ["--coronet", settings.CORONET, "--out", tmp_path, "--trial"]
+    other = f"{settings.REDIS8} --port {{port}} --bind 127.0.0.1 --save '' --maxmemory {{megabytes}}mb --maxmemory-policy allkeys-lru"
+    options = ["--coronet", settings.CORONET, "--out", tmp_path, "--trial", "--other", other]
     subprocess.run([sys.executable, servers.ROOT / "perf/headline", *options], check=True)
     result = results.read(tmp_path / published.SAMPLES)
-    assert {"coronet", "redis", "valkey"} <= set(result.programs)
+    assert set(result.programs) - {"floor"} == {"coronet", "redis", "valkey", "memcached"}
     readme = (tmp_path / "README.md").read_text()
     pages = readme + (tmp_path / "docs/performance.md").read_text()
     loads = [("headline-cpu", "1024 B, pipeline 1"), ("headline-cpu", "1024 B, pipeline 16"), ("headline-production", "pipeline 1")]
     for server in ("coronet", "redis", "valkey"):
-        for scenario, cell in [*loads, (published.SECOND_CORE, "two cores")]:
-            [rate] = result.values(scenario, cell, server, "operationsPerSecond").values()
-            assert f" {round(rate, -3):,.0f} " in pages
-        [micros] = result.values(published.SECURED, published.PARTIAL, server, "cpuMicrosPerOperation").values()
-        assert f" {micros:.1f} |" in readme
-    assert len(rows(published.headline(result))) == 6 and "× one core" in readme
-    assert all(f"| {title} |" in readme for title in published.ARRANGEMENTS.values())
+        for name, cell in [*loads, (published.SECOND_CORE, "two cores")]:
+            [rate] = result.values(name, cell, server, "operationsPerSecond").values()
+            assert f" {figures.rate(rate)} " in pages
+        [micros] = result.values(published.FULL, "100 B, LRU", server, "cpuMicrosPerOperation").values()
+        assert f" {figures.micros(micros)} |" in readme
+    assert len(rows(published.headline(result))) == 11
+    assert figures.NO_SAMPLES not in pages + (tmp_path / "docs/capacity.md").read_text()
     assert "with pipelines of 4, µs" in pages
     assert "1 ms" in (tmp_path / published.CHART).read_text()
-    # A figure has one method.
-    for line in (tmp_path / "docs/performance.md").read_text().splitlines():
-        if line.startswith("| 1 KiB, no pipelining |"):
-            [row] = [row for row in table.rows(result, "headline-cpu")[1] if row[0] == "1024 B, pipeline 1"]
-            assert line.split("|")[2].strip() == row[table.rows(result, "headline-cpu")[0].index("/ best peer")].rstrip("~")
-            break
-    else:
-        pytest.fail("docs/performance.md has no ratios")
+    assert checked_ratios(tmp_path) >= 20
     [micros] = result.values("headline-cores", "64 B, pipeline 16, core ports", "coronet", "cpuMicrosPerOperation").values()
     assert f" {micros:.2f} |" in (tmp_path / "perf/docs/capacity.md").read_text()

@@ -4,6 +4,7 @@ A cell with the option `rate` gives the latency at that rate, in `rounds` sample
 cells with higher rates and the same pipeline depth. A cell with `under-micros` gives the highest rate whose p99 is under that time.
 A cell with `servers` measures only those. In a cell that is `alone`, the servers have none of those features and no memory limit.
 With `floor-writes`, another thread writes as much to the disk beside the floor as an AOF would.
+With `production`, the settings are those of docs/production.md: TLS, a user, S3-FIFO and no AOF. Without `rate`, the loop is closed.
 """
 
 import contextlib
@@ -17,7 +18,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from .. import capacity, lineup, tail
+from .. import capacity, lineup, secured, tail
 from ..background import beside
 from ..results import Measurement
 from ..scenario import Cell, Load, Scenario
@@ -40,13 +41,17 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
 
     with contextlib.ExitStack() as stack:
         wanted = {key(server, cell): server for cell in cells for server in present(cell)}
-        running = {each: stack.enter_context((_alone if each[1] else _loaded)(server, run)) for each, server in wanted.items()}
+        running = {
+            (name, is_alone): stack.enter_context(_alone(server, run) if is_alone else _loaded(server, cells[0], run))
+            for (name, is_alone), server in wanted.items()
+        }
         overloaded_at: dict[tuple[Contender, int], float] = {}
         totals: dict[Contender, Counter[str]] = defaultdict(Counter)
         for cell, turn in _turns(cells):
             rate = cell.options.get("rate", 0)
             for name, is_alone in (key(server, cell) for server in present(cell)):
-                server, load = running[name, is_alone], replace(tail.ALONE if is_alone else tail.LOAD, pipeline=cell.load.pipeline)
+                server = running[name, is_alone]
+                load = replace(tail.ALONE if is_alone else tail.LOAD, pipeline=cell.load.pipeline, connections=cell.load.connections)
                 if rate > overloaded_at.get((server, load.pipeline), rate):
                     continue
                 before = Counter() if is_alone else tail.counts(server)
@@ -79,8 +84,11 @@ def _alone(server: Contender, run: Any) -> Iterator[Contender]:
 
 
 @contextlib.contextmanager
-def _loaded(server: Contender, run: Any) -> Iterator[Contender]:
-    with tail.loaded(server.binary, tail.Plan(run.generator, rate=0, seconds=0, repeats=0)) as node:
+def _loaded(server: Contender, cell: Cell, run: Any) -> Iterator[Contender]:
+    plan = tail.Plan(run.generator, rate=0, seconds=0, repeats=0, cores=cell.setup.cores)
+    if cell.options.get("production"):
+        plan = replace(plan, has_aof=False, has_tls=True, policy="allkeys-s3fifo")
+    with tail.loaded(server.binary, plan) as node:
         _warm(node, tail.LOAD, run)
         tail.settle(node)
         yield node
@@ -91,9 +99,11 @@ def _warm(server: Contender, load: Load, run: Any) -> None:
 
 
 def _once(server: Contender, load: Load, cell: Cell, run: Any) -> tuple[dict[str, float], dict[str, Any]]:
-    rate = cell.options.get("rate", 0)
+    rate, generator = cell.options.get("rate", 0), run.generator
+    if cell.options.get("production"):
+        server, generator = secured.target(server), secured.generator(generator)
     with beside(_write_like_aof, rate) if server.name == "floor" and cell.options.get("floor-writes") else contextlib.nullcontext():
-        return run.generator.measure(server, load, cell.load.seconds, rate)[0], {}
+        return generator.measure(server, load, cell.load.seconds, rate)[0], {}
 
 
 def _write_like_aof(rate: float, done: threading.Event) -> None:

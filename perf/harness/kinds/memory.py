@@ -32,8 +32,8 @@ def measure(server: Any, cell: Any, run: Any) -> dict[str, float]:
     time.sleep(SETTLE_SECONDS)
     if server.key_count() != keys:
         raise RuntimeError(f"{server.name} holds {server.key_count()} of {keys} keys")
-    return {
-        "usedBytesPerKey": (server.used_memory() - used) / count - payload,
+    counted = {"usedBytesPerKey": (now - used) / count - payload} if (now := server.used_memory()) else {}
+    return counted | {
         "residentBytesPerKey": (server.rss() - resident) / count - payload,
         "storedPerSecond": count / seconds,
     }
