@@ -161,6 +161,7 @@ def chart(cells: list[Cell]) -> str:
 
 
 def publish(saved: Result, root: Path) -> None:
-    page = with_part((root / PAGE).read_text(), "commands", section(saved), script="commands")
+    picture = "![CPU time relative to the best peer's](../charts/commands.svg)"
+    page = with_part((root / PAGE).read_text(), "commands", f"{picture}\n\n{section(saved)}", script="commands")
     (root / CHART).write_text(chart(cells_of(saved)))
     (root / PAGE).write_text(page)
