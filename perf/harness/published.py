@@ -365,7 +365,7 @@ def chart(result: Result) -> str:
         name = _title(result, server)
         axis.plot([rate / 1000 for rate in curve], list(curve.values()), marker="o", markersize=4, color=style.colour(server), label=name)
     axis.axhline(BOUND_MICROS, color=style.colour("ink"), linestyle="--", linewidth=1)
-    axis.set(yscale="log", ylim=(70, CHART_TOP_MICROS), xlim=(0, 1.03 * end / 1000), xlabel="Thousand requests a second")
+    axis.set(yscale="log", ylim=(40, CHART_TOP_MICROS), xlim=(0, 1.03 * end / 1000), xlabel="Thousand requests a second")
     axis.set_yticks([100, 300, BOUND_MICROS, 3000, 10_000], ["0.1 ms", "0.3 ms", "1 ms", "3 ms", "10 ms"])
     axis.minorticks_off()
     axis.legend(loc="lower right", frameon=False, ncols=3, fontsize=9)
