@@ -110,7 +110,7 @@ def run(group: Group, clients: list[Client], load: Load, rounds: int, chance: ra
         for client in clients:
             client.check_replies()
     # What waits for a batch to fill leaves now.
-    for _ in range(2):
+    for _ in range(load.settling_millis):
         group.step(MILLISECOND)
     return requests
 

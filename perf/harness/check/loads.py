@@ -20,6 +20,8 @@ class Load:
     value_size: int = 64
     # Sent for each key before the load.
     fill: tuple[str, ...] = ()
+    # The work of so much time after the last request counts too.
+    settling_millis: int = 2
 
     def requests(self, count: int, chance: random.Random) -> list[bytes]:
         """At least `count` requests, so that no transaction is left open."""
@@ -64,6 +66,9 @@ LOADS = {
     "set-ex": Load((SET_EX,), fill=STRINGS),
     "set-4k": Load((SET,), pipeline=4, value_size=4096, fill=STRINGS),
     "set-new": Load(("SET __key__:__key__ __value__",), value_size=1024),
+    "set-evicting": Load(("SET __key__:__key__ __value__ EX 90000",), value_size=100,
+                         fill=tuple(f"SET __key__:{number:016} __value__ EX 90000" for number in range(14))),
+    "set-expiring": Load(("SET __key__:__key__ __value__ PX 10",), value_size=100, fill=(SET_EX,), settling_millis=80),
     "incr": Load(("INCR n:__key__",)),
     "mget": Load((MGET,), pipeline=4, fill=STRINGS),
     "mget-unpipelined": Load((MGET,), pipeline=1, fill=STRINGS),
@@ -103,11 +108,11 @@ class Setup:
 
 
 SETUPS = {
-    "one-core": Setup([name for name in LOADS if name not in ("set-new", "get-real-keys", "mset-del")],
+    "one-core": Setup([name for name in LOADS if name not in ("set-new", "set-evicting", "get-real-keys", "mset-del")],
                       ["get", "get-unpipelined", "set", "mix-mset"]),
     "two-cores": Setup([*ACROSS_CORES, "get-real-keys"], ["mix-get-set", "mget", "mset"], cores=2),
     "eight-cores": Setup(ACROSS_CORES, [], cores=8),
-    "eviction": Setup(["set-new"], [], directives={"maxmemory": "4mb", "maxmemory-policy": "allkeys-lru"}),
+    "eviction": Setup(["set-new", "set-evicting"], [], directives={"maxmemory": "4mb", "maxmemory-policy": "allkeys-lru"}),
     "aof": Setup(["get", "set", "set-unpipelined", "mset", "mix-all", "mset-del"], ["set"], cores=2,
                  directives={"appendonly": "yes", "auto-aof-rewrite-percentage": "0"}),
     "replicated": Setup(["set", "set-unpipelined", "mset", "mix-all"], ["set"], cores=2, has_replica=True),

@@ -21,7 +21,8 @@ from .session import JOBS
 FILE = Path(__file__).resolve().parents[2] / "budgets/stored-counts.json"
 # Only pipelined loads, in which what depends on the kernel's version counts for little.
 CASES = {
-    "one-core": ["get", "set", "mix-all"],
+    "one-core": ["get", "set", "mix-all", "set-expiring"],
+    "eviction": ["set-evicting"],
     "two-cores": ["get", "mget", "mset", "mix-all"],
     "eight-cores": ["mget", "mset"],
     "aof": ["set"],
