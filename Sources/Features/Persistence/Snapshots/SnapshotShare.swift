@@ -80,6 +80,8 @@ final class SnapshotShare {
     /// The tag for another write; nil while `writesMax` are under way.
     var freeTag: Int? { writing.firstIndex { $0 == nil } }
 
+    var isAllWritten: Bool { encoder.pendingBytes == 0 && unsubmitted.isEmpty && !awaitsKernel }
+
     /// Whether the kernel still works for this share.
     var awaitsKernel: Bool { isSyncing || isAllocating || writing.count { $0 != nil } > unsubmitted.count }
 
@@ -104,6 +106,8 @@ final class SnapshotShare {
         if job.isFailed.load(ordering: .relaxed) { return !isWalkDone || !awaitsKernel }
         guard mayWalk else { return false }
         if unsubmitted.contains(where: maySubmit) { return true }
+        // Borrowing the file brings no event that would end an empty share.
+        if isFileOpen, isWalkDone, isAllWritten { return true }
         let mayWrite = job.pipe != nil || isFileOpen && freeTag != nil
         if mayWrite, encoder.hasChunk, !isHeldUp { return true }
         return !isWalkDone && encoder.pendingBytes < SnapshotEncoder.walkLimit && instant >= restsUntil

@@ -195,10 +195,7 @@ extension Snapshots {
     private mutating func endIfDone(_ share: SnapshotShare) {
         guard share.isWalkDone, !share.awaitsKernel, !file.isBeingOpened else { return }
         let job = share.job
-        guard
-            job.isFailed.load(ordering: .acquiring)
-                || share.encoder.pendingBytes == 0 && share.unsubmitted.isEmpty
-        else { return }
+        guard job.isFailed.load(ordering: .acquiring) || share.isAllWritten else { return }
         isWalking = false
         job.order.withLock { [core] in $0.finish(core: core.index) }
         setCongested(false, share)

@@ -38,6 +38,14 @@ import Testing
         Issue.record("the snapshot does not end")
     }
 
+    @Test(arguments: [1, 2, 8]) func anEmptyShardDoesNotWaitForTheNextTick(cores: Int) throws {
+        let harness = try NodeHarness(seed: 1, cores: cores, disk: try disk())
+        #expect(harness.ask(harness.connect(core: 0), ["BGSAVE"]) == "+Background saving started\r\n")
+        for _ in 0..<30 { harness.wait(millis: 10) }
+        let isUnderWay = harness.node.persistence.isUnderWay.load(ordering: .relaxed)
+        #expect(!isUnderWay)
+    }
+
     /// Keys in the file that the disk holds under this name.
     private func keysInFile(_ name: String, on disk: SimulatedDisk) throws -> Int {
         let path = try #require(try disk.list(workingFolder()).map(\.name).contains(name) ? name : nil)
