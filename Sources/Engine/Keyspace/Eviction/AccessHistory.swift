@@ -85,6 +85,8 @@ struct AccessHistory {
         return max(ownKeys, (ownKeys + node.keysElsewhere) * node.ownTicks / node.allTicks)
     }
 
+    var hasMostlyNewcomers: Bool { newcomerShare > 32_768 }
+
     /// Whether the keys may have doubled since `resize`.
     var isOutgrown: Bool { ticks >= resizeDue }
 

@@ -164,10 +164,10 @@ extension Shard {
         if eviction.takeSampledChoice(at: now), let victim = bestOfPool(at: now, scoring: least) {
             return victim
         }
-        let victims = eviction.victimsPerPass(keys: evictableCount)
+        let (samples, victims) = eviction.pass(keys: evictableCount)
         // Samples again if every candidate in the pool has been deleted, or scores below `least`.
         for _ in 0..<(least == 0 ? 3 : Self.roundsMax / victims) {
-            var left = eviction.samples * victims
+            var left = samples
             while left > 0, let database = randomDatabase() {
                 let count = eviction.lottery.hasChoice ? 1 : left
                 fillPool(count, from: database, at: now)
@@ -194,6 +194,7 @@ extension Shard {
             let hash = hash(of: Entry(handle, addresses))
             eviction.pool.insert(
                 EvictionPool.Candidate(score: score, hash: hash, handle: handle, database: UInt16(database)))
+            databases[database].table.prefetchBucket(hash, addresses)
             prefetchCounts(hash, database)
             arena.prefetchSpan(of: handle)
         }

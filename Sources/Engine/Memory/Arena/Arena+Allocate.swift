@@ -60,6 +60,7 @@ extension Arena {
         let granule = unsafe span.pointee.firstPage &<< pageGranuleShift &+ span.pointee.freeHead &- 1
         let block = unsafe addresses.address(of: Handle(rawValue: granule))
         unsafe Prefetch.line(block)
+        unsafe Prefetch.line(block + min(64, size &- 1))
         unsafe Prefetch.line(block + (size &- 1))
     }
 
