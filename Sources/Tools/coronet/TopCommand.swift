@@ -10,7 +10,8 @@ struct TopCommand: ParsableCommand {
         discussion: "The arrow keys scroll, and q quits. Without a terminal it prints one view and exits.")
 
     @Argument(
-        help: ArgumentHelp("Any node of a cluster, or a standalone node.", valueName: "host:port"),
+        help: ArgumentHelp(
+            "Any node of a cluster, or a standalone node; 127.0.0.1:6379 by default.", valueName: "host:port"),
         transform: { try NodeAddress(parsing: $0) })
     var node = NodeAddress(host: "127.0.0.1", port: 6379)
     @Option(help: "Seconds between two samples.")
