@@ -90,22 +90,24 @@ import Memory
     }
 
     /// Whether the entry's key is these bytes. The length is compared first: it is in the line that is there.
-    @inline(__always) func hasKey(_ key: UnsafeRawPointer, _ count: Int) -> Bool {
+    @inline(__always) func hasKey(_ key: RawSpan) -> Bool {
         let header = header
-        if keyLength(header) != count { return false }
-        return unsafe Bytes.equal(base + header.keyOffset, key, count)
+        if keyLength(header) != key.byteCount { return false }
+        let own = unsafe UnsafeRawPointer(base + header.keyOffset)
+        return unsafe key.withUnsafeBytes { unsafe Bytes.equal(own, $0.baseAddress ?? own, $0.count) }
     }
 
     /// `hasKey`, but false for a long entry.
-    @inline(__always) func hasShortKey(_ key: UnsafeRawPointer, _ count: Int) -> Bool {
+    @inline(__always) func hasShortKey(_ key: RawSpan) -> Bool {
         let header = header
-        guard !header.isLong, header.shortKeyLength == count else { return false }
-        return unsafe Bytes.equalShort(base + header.shortKeyOffset, key, count)
+        guard !header.isLong, header.shortKeyLength == key.byteCount else { return false }
+        let (own, count) = unsafe (UnsafeRawPointer(base + header.shortKeyOffset), key.byteCount)
+        return unsafe key.withUnsafeBytes { unsafe Bytes.equalShort(own, $0.baseAddress ?? own, count) }
     }
 
     /// Writes the header, and the lengths where they need their own word. Key, value, expiry and version
     /// are the caller's.
-    func write(_ header: EntryHeader, keyLength: Int, valueLength: Int) {
+    @inline(__always) func write(_ header: EntryHeader, keyLength: Int, valueLength: Int) {
         self.header = header
         if header.isLong {
             let at = header.keyOffset

@@ -60,12 +60,12 @@ struct EntryHeader {
         get { UInt8(truncatingIfNeeded: word >> 8) }
         set { word = word & ~(0xFF << 8) | UInt64(newValue) << 8 }
     }
-    var isExpiring: Bool { word & (1 << 8) != 0 }
-    var isVersioned: Bool { word & (2 << 8) != 0 }
-    var isLong: Bool { word & (4 << 8) != 0 }
-    var isTagged: Bool { word & (16 << 8) != 0 }
-    var hasTagList: Bool { word & (64 << 8) != 0 }
-    var isOwn: Bool { word & (8 << 8) != 0 }
+    var isExpiring: Bool { word & (UInt64(Self.expiring) << 8) != 0 }
+    var isVersioned: Bool { word & (UInt64(Self.versioned) << 8) != 0 }
+    var isLong: Bool { word & (UInt64(Self.long) << 8) != 0 }
+    var isTagged: Bool { word & (UInt64(Self.tagged) << 8) != 0 }
+    var hasTagList: Bool { word & (UInt64(Self.tagList) << 8) != 0 }
+    var isOwn: Bool { word & (UInt64(Self.own) << 8) != 0 }
     var clock: UInt32 {
         get { UInt32(truncatingIfNeeded: word >> 16) & 0xFF_FFFF }
         set { word = word & ~(0xFF_FFFF << 16) | UInt64(newValue) << 16 }
@@ -76,14 +76,27 @@ struct EntryHeader {
     /// Where the key starts: after the header and the words the flags ask for.
     var keyOffset: Int { EntryHeader.keyOffset(flags: flags) }
 
-    /// `keyOffset` of an entry that is not long. The constant is a table of how many of the other three flags are set, in two bits each.
+    /// The flags that each put a word between the header and the key.
+    @inline(__always) static var wordFlags: UInt8 { expiring | versioned | long | tagged }
+
+    /// `keyOffset` of an entry that is not long, by a lookup in `shortWordBytes`.
     @inline(__always) var shortKeyOffset: Int {
-        8 &+ Int(truncatingIfNeeded: 0x748_0000_04A0 &>> (word >> 7 & 0x26) & 24 as UInt64)
+        let place = word >> 7 & UInt64(Self.wordFlags & ~Self.long) << 1
+        return 8 &+ Int(truncatingIfNeeded: Self.shortWordBytes &>> place & 24 as UInt64)
+    }
+
+    /// A table that compiles to a constant: shifted right by twice some flags, its bits 3 and 4 are the bytes of their words.
+    @inline(__always) private static var shortWordBytes: UInt64 {
+        @inline(__always) func row(_ flags: UInt8) -> UInt64 {
+            UInt64(8 * flags.nonzeroBitCount) << (2 * UInt64(flags))
+        }
+        @inline(__always) func rows(_ flags: UInt8) -> UInt64 { row(flags) | row(flags | expiring) }
+        return rows(0) | rows(versioned) | rows(tagged) | rows(versioned | tagged)
     }
 
     static func keyOffset(flags: UInt8) -> Int {
-        let f = Int(flags)
-        return 8 &+ (f & 1) &<< 3 &+ (f & 2) &<< 2 &+ (f & 4) &<< 1 &+ (f & 16) &>> 1
+        @inline(__always) func bytes(_ flag: UInt8) -> Int { Int(flags & flag) &* 8 / Int(flag) }
+        return 8 &+ bytes(expiring) &+ bytes(versioned) &+ bytes(long) &+ bytes(tagged)
     }
 
     /// Where the value starts: behind the key, and a large one at the next multiple of 256, so that it can stay where it is when

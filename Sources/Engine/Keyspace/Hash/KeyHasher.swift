@@ -21,56 +21,59 @@
     /// The hash of a key.
     @inline(__always) public func hash(_ key: RawSpan) -> KeyHash {
         // Unsafe: only key.byteCount bytes are read; loads overlap instead of running over.
-        guard let base = unsafe key.start else { return finish(0, 0, 0) }
-        return unsafe hash(base, key.byteCount)
-    }
-
-    @inline(__always) func hash(_ base: UnsafeRawPointer, _ count: Int) -> KeyHash {
+        let count = key.byteCount
         if count <= 16 {
             let a: UInt64
             let b: UInt64
             if count >= 8 {
-                a = unsafe base.loadUnaligned(as: UInt64.self)
-                b = unsafe base.loadUnaligned(fromByteOffset: count &- 8, as: UInt64.self)
+                a = unsafe key.unsafeLoadUnaligned(fromUncheckedByteOffset: 0, as: UInt64.self)
+                b = unsafe key.unsafeLoadUnaligned(fromUncheckedByteOffset: count &- 8, as: UInt64.self)
             } else if count >= 4 {
-                a = unsafe UInt64(base.loadUnaligned(as: UInt32.self))
-                b = unsafe UInt64(base.loadUnaligned(fromByteOffset: count &- 4, as: UInt32.self))
+                a = unsafe UInt64(key.unsafeLoadUnaligned(fromUncheckedByteOffset: 0, as: UInt32.self))
+                b = unsafe UInt64(
+                    key.unsafeLoadUnaligned(fromUncheckedByteOffset: count &- 4, as: UInt32.self))
             } else if count > 0 {
                 // First, middle and last byte cover every length from 1 to 3.
                 a =
-                    unsafe UInt64(base.load(as: UInt8.self)) << 8
-                    | UInt64(base.load(fromByteOffset: count >> 1, as: UInt8.self))
-                b = unsafe UInt64(base.load(fromByteOffset: count &- 1, as: UInt8.self))
+                    unsafe UInt64(key.unsafeLoadUnaligned(fromUncheckedByteOffset: 0, as: UInt8.self)) << 8
+                    | UInt64(key.unsafeLoadUnaligned(fromUncheckedByteOffset: count >> 1, as: UInt8.self))
+                b = unsafe UInt64(
+                    key.unsafeLoadUnaligned(fromUncheckedByteOffset: count &- 1, as: UInt8.self))
             } else {
                 a = 0
                 b = 0
             }
             return finish(a, b, count)
         }
-        return unsafe hashLong(base, count)
+        return hashLong(key)
+    }
+
+    @inline(__always) func hash(_ base: UnsafeRawPointer, _ count: Int) -> KeyHash {
+        unsafe hash(RawSpan(_unsafeStart: base, byteCount: count))
     }
 
     /// Keys longer than 16 bytes: two lanes of 16 bytes, then the last 16 bytes, overlapping what came before.
-    @inline(never) private func hashLong(_ base: UnsafeRawPointer, _ count: Int) -> KeyHash {
+    @inline(never) private func hashLong(_ key: RawSpan) -> KeyHash {
+        let count = key.byteCount
         var laneA = secretA
         var laneB = secretB
         var offset = 0
         while offset &+ 32 < count {
             laneA = unsafe KeyHasher.mix(
-                base.loadUnaligned(fromByteOffset: offset, as: UInt64.self) ^ secretB,
-                base.loadUnaligned(fromByteOffset: offset &+ 8, as: UInt64.self) ^ laneA)
+                key.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt64.self) ^ secretB,
+                key.unsafeLoadUnaligned(fromUncheckedByteOffset: offset &+ 8, as: UInt64.self) ^ laneA)
             laneB = unsafe KeyHasher.mix(
-                base.loadUnaligned(fromByteOffset: offset &+ 16, as: UInt64.self) ^ secretC,
-                base.loadUnaligned(fromByteOffset: offset &+ 24, as: UInt64.self) ^ laneB)
+                key.unsafeLoadUnaligned(fromUncheckedByteOffset: offset &+ 16, as: UInt64.self) ^ secretC,
+                key.unsafeLoadUnaligned(fromUncheckedByteOffset: offset &+ 24, as: UInt64.self) ^ laneB)
             offset &+= 32
         }
         if offset &+ 16 < count {
             laneA = unsafe KeyHasher.mix(
-                base.loadUnaligned(fromByteOffset: offset, as: UInt64.self) ^ secretC,
-                base.loadUnaligned(fromByteOffset: offset &+ 8, as: UInt64.self) ^ laneA)
+                key.unsafeLoadUnaligned(fromUncheckedByteOffset: offset, as: UInt64.self) ^ secretC,
+                key.unsafeLoadUnaligned(fromUncheckedByteOffset: offset &+ 8, as: UInt64.self) ^ laneA)
         }
-        let a = unsafe base.loadUnaligned(fromByteOffset: count &- 16, as: UInt64.self)
-        let b = unsafe base.loadUnaligned(fromByteOffset: count &- 8, as: UInt64.self)
+        let a = unsafe key.unsafeLoadUnaligned(fromUncheckedByteOffset: count &- 16, as: UInt64.self)
+        let b = unsafe key.unsafeLoadUnaligned(fromUncheckedByteOffset: count &- 8, as: UInt64.self)
         return finish(a ^ laneA, b ^ (laneB << 29 | laneB >> 35), count)
     }
 
@@ -92,9 +95,4 @@
         x = (x ^ (x >> 29)) &* 0xA076_1D64_78BD_642F
         return (x ^ (x >> 32)) | 1
     }
-}
-
-extension RawSpan {
-    /// The address of the first byte, which is valid as long as the span is. A closure around its use would not be inlined.
-    @unsafe @inline(__always) var start: UnsafeRawPointer? { unsafe withUnsafeBytes { $0.baseAddress } }
 }

@@ -92,8 +92,6 @@ extension Shard {
     /// The entry with this key, also when its time is over and it only has not been removed yet.
     @inline(__always) public func locate(_ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID?
     {
-        // Unsafe: a key without an address is empty, so no byte of it is read, and any address does.
-        let base = unsafe key.start ?? UnsafeRawPointer(arena.addresses.address(of: .none))
-        return unsafe databases[index].table.find(base, key.byteCount, hash, arena.addresses)
+        databases[index].table.find(key, hash, arena.addresses)
     }
 }

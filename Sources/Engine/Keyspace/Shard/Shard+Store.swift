@@ -21,13 +21,23 @@ extension Shard {
         guard let old else {
             return insert(key, hash, database, value, encoding, expiry, at: now)
         }
-        // A call with a constant compiles to less.
-        let isDone =
-            expiry == nil
-            ? overwriteInPlace(old, database, value, encoding, nil, at: now, touching: touching)
-            : overwriteInPlace(old, database, value, encoding, expiry, at: now, touching: touching)
-        if isDone { return old }
-        return overwrite(old, key, hash, database, value, encoding, expiry, at: now, touching: touching)
+        // This list is only for speed: `overwrite` serves every feature, but compiles to less where it knows that these are off.
+        let isQuiet = snapshot.number | observation.copied.count == 0 && !ledger.isOn
+        if isQuiet, !Entry(old.handle, arena.addresses).header.mayHoldReferences {
+            // A call with a constant compiles to less.
+            if expiry == nil, keepsLayout(old, valueLength: value.byteCount, isExpiring: false) {
+                return overwrite(
+                    old, key, hash, database, value, encoding, nil, at: now, touching: touching,
+                    keepsLayout: true)
+            }
+            if expiry != nil, keepsLayout(old, valueLength: value.byteCount, isExpiring: true) {
+                return overwrite(
+                    old, key, hash, database, value, encoding, expiry, at: now, touching: touching,
+                    keepsLayout: true)
+            }
+        }
+        return overwriteAnyLayout(
+            old, key, hash, database, value, encoding, expiry, at: now, touching: touching)
     }
 
     /// The entry that a store replaces. One whose time is over goes now, whatever `keepsExpired` says: no key is there twice.
@@ -119,63 +129,60 @@ extension Shard {
         return block
     }
 
-    /// What `overwrite` does if only the value and the deadline change, the block fits, and nothing else follows the write. False otherwise.
+    /// Whether the old and the new entry are short, take the same block, and have the same words: a deadline or none.
+    @inline(__always)
+    private func keepsLayout(_ id: EntryID, valueLength: Int, isExpiring: Bool) -> Bool {
+        let (old, words) = (Entry(id.handle, arena.addresses).header, isExpiring ? EntryHeader.expiring : 0)
+        guard (old.flags | newFlags) & (EntryHeader.wordFlags | EntryHeader.tagList) == words,
+            tagging.newListBytes == 0
+        else { return false }
+        let offset = EntryHeader.keyOffset(flags: words) &+ old.shortKeyLength
+        return valueLength == old.shortValueLength
+            || valueLength <= EntryHeader.shortValueMax
+                && arena.blockBytes(for: offset &+ valueLength)
+                    == arena.blockBytes(for: offset &+ old.shortValueLength)
+    }
+
+    @inline(never)
+    private mutating func overwriteAnyLayout(
+        _ id: EntryID, _ key: RawSpan, _ hash: KeyHash, _ database: Int, _ value: RawSpan,
+        _ encoding: Encoding, _ expiry: UnixMillis?, at now: UnixMillis, touching: Bool
+    ) -> EntryID? {
+        overwrite(
+            id, key, hash, database, value, encoding, expiry, at: now, touching: touching, keepsLayout: false)
+    }
+
+    /// The one place where a value replaces another, so a feature that follows writes here follows all of them.
+    /// - Parameter keepsLayout: a constant that lets the compiler drop the arithmetic of moving an entry. No feature may depend on it.
     #if compiler(>=6.3)
         @inline(always)
     #else
         @inline(__always)
     #endif
-    private mutating func overwriteInPlace(
-        _ id: EntryID, _ database: Int, _ value: RawSpan, _ encoding: Encoding, _ expiry: UnixMillis?,
-        at now: UnixMillis, touching: Bool
-    ) -> Bool {
-        let entry = Entry(id.handle, arena.addresses)
-        let (old, flags) = (entry.header, expiry == nil ? 0 : EntryHeader.expiring)
-        let words = EntryHeader.expiring | EntryHeader.versioned | EntryHeader.long | EntryHeader.tagged
-        guard old.flags & words == flags, !old.mayHoldReferences,
-            snapshot.number | observation.copied.count == 0,
-            newFlags & ~EntryHeader.own == 0, tagging.newListBytes == 0, !ledger.isOn
-        else { return false }
-        let offset = EntryHeader.keyOffset(flags: flags) &+ old.shortKeyLength
-        guard
-            value.byteCount == old.shortValueLength
-                || value.byteCount <= EntryHeader.shortValueMax
-                    && arena.blockBytes(for: offset &+ value.byteCount)
-                        == arena.blockBytes(for: offset &+ old.shortValueLength)
-        else { return false }
-        if let expiry {
-            reschedule(id, expiry, database)
-        }
-        entry.header = EntryHeader(
-            kind: .string, encoding: encoding, flags: flags | newFlags & EntryHeader.own,
-            clock: clockOfOverwritten(old.clock, at: now, touching: touching),
-            keyLength: old.shortKeyLength, valueLength: value.byteCount)
-        changes &+= 1
-        eviction.newest = id.handle
-        unsafe entry.fill(value, at: offset)
-        return true
-    }
-
-    @inline(never)
     private mutating func overwrite(
         _ id: EntryID, _ key: RawSpan, _ hash: KeyHash, _ database: Int, _ value: RawSpan,
-        _ encoding: Encoding, _ expiry: UnixMillis?, at now: UnixMillis, touching: Bool
+        _ encoding: Encoding, _ expiry: UnixMillis?, at now: UnixMillis, touching: Bool, keepsLayout: Bool
     ) -> EntryID? {
         preserveKeepingPin(id, in: database)
         let old = Entry(id.handle, arena.addresses)
-        let oldHeader = old.header
-        var flags = flagsOfNew(key, value)
-        if expiry != nil { flags |= EntryHeader.expiring }
-        flags |= oldHeader.flags & EntryHeader.versioned
-        let valueOffset = EntryHeader.valueOffset(
-            flags: flags, keyLength: key.byteCount, valueLength: value.byteCount)
-        let length = valueOffset + value.byteCount + tagging.newListBytes
-        let fits = arena.blockBytes(for: length) == arena.blockBytes(for: old.byteCount)
+        let (oldHeader, deadlineFlag) = (old.header, expiry == nil ? 0 : EntryHeader.expiring)
+        let (wasLong, wasExpiring) =
+            keepsLayout ? (false, expiry != nil) : (oldHeader.isLong, oldHeader.isExpiring)
+        let flags =
+            keepsLayout
+            ? newFlags & ~EntryHeader.wordFlags | deadlineFlag
+            : flagsOfNew(key, value) | deadlineFlag | oldHeader.flags & EntryHeader.versioned
+        let valueOffset =
+            keepsLayout
+            ? EntryHeader.keyOffset(flags: deadlineFlag) &+ key.byteCount
+            : EntryHeader.valueOffset(flags: flags, keyLength: key.byteCount, valueLength: value.byteCount)
+        let length = valueOffset &+ value.byteCount &+ (keepsLayout ? 0 : tagging.newListBytes)
+        let fits = keepsLayout || arena.blockBytes(for: length) == arena.blockBytes(for: old.byteCount)
         if ledger.isOn, isOversized(length, treeBytes: Self.treeBytes(of: value, encoding), key: key) {
             return nil
         }
         var block = id.handle
-        if oldHeader.isLong, arena.isPinned(block) {
+        if wasLong, arena.isPinned(block) {
             guard let moved = allocate(length, insteadOfPinned: block) else { return nil }
             block = moved
         } else if !fits {
@@ -190,8 +197,8 @@ extension Shard {
                 old, key, hash, in: database, length: length, treeBytes: Self.treeBytes(of: value, encoding),
                 expiry: expiry, keepsSize: fits)
         }
-        if oldHeader.isLong, block == id.handle { unpin(block) }
-        if oldHeader.isExpiring {
+        if wasLong, block == id.handle { unpin(block) }
+        if wasExpiring {
             if let expiry { reschedule(id, expiry, database) } else { unschedule(id, database) }
         }
         if oldHeader.mayHoldReferences { releaseReferences(of: id.handle) }
@@ -203,18 +210,20 @@ extension Shard {
             valueLength: value.byteCount)
         entry.write(header, keyLength: key.byteCount, valueLength: value.byteCount)
         // In place with the same flags the key already lies where it belongs.
-        if block != id.handle || flags != oldHeader.flags { unsafe entry.fill(key, at: header.keyOffset) }
-        unsafe entry.fill(value, at: valueOffset)
-        if header.isVersioned {
+        if !keepsLayout, block != id.handle || flags != oldHeader.flags {
+            unsafe entry.fill(key, at: header.keyOffset)
+        }
+        if flags & EntryHeader.versioned != 0 {
             entry.version = takeVersion()
             if !absences.isEmpty { absences.noteCreation(hash, database, version: takeVersion()) }
         }
         if let expiry {
             entry.expiry = expiry
-            if !oldHeader.isExpiring { index(expiry, of: id, database) }
+            if !wasExpiring { index(expiry, of: id, database) }
         }
         changes &+= 1
         eviction.newest = block
+        unsafe entry.fill(value, at: valueOffset)
         if block == id.handle { return id }
         freeUnlessPinned(id.handle)
         return Table.replace(id, with: block, arena.addresses)

@@ -3,7 +3,7 @@ import Memory
 extension Table {
     /// The entry with this key: the home bucket, and beyond it only where the home says that entries of its own are.
     @inline(__always)
-    func find(_ key: UnsafeRawPointer, _ length: Int, _ hash: KeyHash, _ addresses: AddressMap) -> EntryID? {
+    func find(_ key: RawSpan, _ hash: KeyHash, _ addresses: AddressMap) -> EntryID? {
         if directory == .none { return nil }
         let handle = segment(of: hash, addresses)
         let segment = Segment(handle, addresses)
@@ -14,37 +14,37 @@ extension Table {
         if _fastPath(matches != 0) {
             let slot = matches.trailingZeroBitCount
             let entry = bucket.handle(slot)
-            if _fastPath(unsafe Entry(entry, addresses).hasShortKey(key, length)) {
+            if _fastPath(Entry(entry, addresses).hasShortKey(key)) {
                 return EntryID(handle: entry, segment: handle, bucket: home, slot: slot)
             }
         } else if bucket.overflow >> 10 == 0 {
             return nil
         }
-        return unsafe Self.search(key, length, hash, handle, addresses)
+        return Self.search(key, hash, handle, addresses)
     }
 
     /// For a key that is not the first match of its home: the home, the bucket after it, then the stash.
     @inline(never)
     private static func search(
-        _ key: UnsafeRawPointer, _ length: Int, _ hash: KeyHash, _ handle: Handle, _ addresses: AddressMap
+        _ key: RawSpan, _ hash: KeyHash, _ handle: Handle, _ addresses: AddressMap
     ) -> EntryID? {
         let home = hash.home
-        if let found = unsafe probe(home, key, length, hash, handle, addresses) { return found }
+        if let found = probe(home, key, hash, handle, addresses) { return found }
         let bucket = Segment(handle, addresses).bucket(home)
         if bucket.spilled > 0 {
             let index = Segment.next(home)
-            if let found = unsafe probe(index, key, length, hash, handle, addresses) { return found }
+            if let found = probe(index, key, hash, handle, addresses) { return found }
         }
         if bucket.stashed > 0 && bucket.mayBeStashed(hash.fingerprint) {
             for index in Segment.homeCount..<Segment.bucketCount {
-                if let found = unsafe probe(index, key, length, hash, handle, addresses) { return found }
+                if let found = probe(index, key, hash, handle, addresses) { return found }
             }
         }
         return nil
     }
 
     private static func probe(
-        _ index: Int, _ key: UnsafeRawPointer, _ length: Int, _ hash: KeyHash, _ handle: Handle,
+        _ index: Int, _ key: RawSpan, _ hash: KeyHash, _ handle: Handle,
         _ addresses: AddressMap
     ) -> EntryID? {
         let bucket = Segment(handle, addresses).bucket(index)
@@ -52,7 +52,7 @@ extension Table {
         while matches != 0 {
             let slot = matches.trailingZeroBitCount
             let entry = bucket.handle(slot)
-            if unsafe Entry(entry, addresses).hasKey(key, length) {
+            if Entry(entry, addresses).hasKey(key) {
                 return EntryID(handle: entry, segment: handle, bucket: index, slot: slot)
             }
             matches &= matches &- 1

@@ -98,11 +98,7 @@ extension Shard {
     }
 
     func findTag(_ name: RawSpan, _ hash: KeyHash, in database: Int) -> EntryID? {
-        // Unsafe: the name is read within the closure.
-        unsafe name.withUnsafeBytes { bytes in
-            guard let base = bytes.baseAddress else { return nil }
-            return unsafe databases[database].tags.names.find(base, bytes.count, hash, arena.addresses)
-        }
+        databases[database].tags.names.find(name, hash, arena.addresses)
     }
 
     // MARK: References
