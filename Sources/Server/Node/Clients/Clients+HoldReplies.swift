@@ -26,7 +26,7 @@ extension Clients {
         guard !heldReplies.connections.isEmpty else { return }
         for index in heldReplies.connections.indices {
             let connection = heldReplies.connections[index]
-            connections[connection].flags.remove(.held)
+            connections[connection].releaseReplies(from: .log)
             addToFlushList(connection)
         }
         heldReplies.connections.removeAll(keepingCapacity: true)

@@ -61,7 +61,6 @@ extension Clients {
     }
 
     mutating func beginMemcachedSession(_ index: ConnectionIndex) {
-        connections[index].flags.insert(.memcached)
         connections[index].memcached = MemcachedClient(
             needsLogin: !connections[index].flags.contains(.authenticated))
     }

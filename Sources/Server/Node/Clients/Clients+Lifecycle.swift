@@ -18,14 +18,7 @@ extension Clients {
 
     /// Executes nothing more, sends what is to be said, then closes.
     package mutating func closeAfterReply(_ index: ConnectionIndex) {
-        // All of a transaction, or nothing.
-        if connections[index].flags.contains(.executing) {
-            connections[index].afterExec = max(connections[index].afterExec, .closesAfterReply)
-            return
-        }
-        connections[index].flags.insert(.closingAfterReply)
-        connections[index].queryBuffer.removeAll()
-        addToFlushList(index)
+        if connections[index].leaveAfterReply() { addToFlushList(index) }
     }
 
     /// Gives up the places behind the last connection when most places are free: they count toward `maxmemory`.
@@ -41,8 +34,7 @@ extension Clients {
 
     /// The connection makes room for another client: it was refused, or is on its way out.
     package mutating func uncount(_ index: ConnectionIndex, _ base: borrowing CoreBase) {
-        guard connections[index].flags.contains(.counted) else { return }
-        connections[index].flags.remove(.counted)
+        guard connections[index].giveUpClientPlace() else { return }
         connectionCount -= 1
         base.node.clientCount.value.subtract(1, ordering: .relaxed)
     }
@@ -50,7 +42,7 @@ extension Clients {
     /// As if the peer had closed its side: what it has asked is answered, and then it goes.
     mutating func hearNoMore(_ index: ConnectionIndex) {
         guard !connections[index].flags.contains(.peerClosed) else { return }
-        connections[index].flags.formUnion([.peerClosed, .receivePaused])
+        connections[index].endInput(pausing: true)
         receiveList.append(ReceiveChange(socket: connections[index].socket, isPause: true))
     }
 
@@ -64,9 +56,7 @@ extension Clients {
     /// Puts a connection on the flush list once.
     @inline(__always)
     package mutating func addToFlushList(_ index: ConnectionIndex) {
-        guard !connections[index].flags.contains(.inFlushList) else { return }
-        connections[index].flags.insert(.inFlushList)
-        flushList.append(index)
+        if connections[index].enterFlushList() { flushList.append(index) }
     }
 
     /// Lends a reply buffer from the pool to a connection that has none.

@@ -55,7 +55,7 @@ extension Clients {
     /// The number of the connection's dependencies, to note one more.
     @inline(__always)
     mutating func openDependencies(_ index: ConnectionIndex) -> UInt32 {
-        if connections[index].flags.insert(.hasDependencies).inserted {
+        if connections[index].beginDependencies() {
             connections[index].dependencies = dependencies.open(
                 at: connections[index].order.headTicket)
         }

@@ -13,13 +13,6 @@ extension Clients {
         isPrimaryLink(index) ? .unrestricted : connections[index].user ?? base.tuning.access.users.defaultUser
     }
 
-    package mutating func assign(_ user: User, to index: ConnectionIndex) {
-        // The default user is not retained, nor a restricted one: all cores would count references on one cache line.
-        connections[index].user = !user.isUnrestricted ? User(copying: user) : user.isDefault ? nil : user
-        connections[index].flags.subtract([.restricted, .staleUser])
-        if !user.isUnrestricted { connections[index].flags.insert(.restricted) }
-    }
-
     /// Whether the connection's user may make a request. `refuseIfDenied` answers and logs one that it may not.
     @inline(never)
     func isPermitted(

@@ -8,14 +8,13 @@ extension Clients {
     package mutating func unblock(_ socket: SocketID) {
         guard isCurrent(socket) else { return }
         let index = socket.index
-        connections[index].flags.remove(.blocked)
-        connections[index].wait = nil
+        connections[index].unblock()
         goOn(index)
     }
 
     /// The client has read enough to be worked for again.
     mutating func endThrottle(_ index: ConnectionIndex) {
-        connections[index].flags.remove(.throttled)
+        connections[index].endThrottle()
         goOn(index)
     }
 
@@ -27,7 +26,7 @@ extension Clients {
 
     /// The request at hand, and all behind it, go on in the next turn.
     package mutating func postpone(_ index: ConnectionIndex, at place: Int? = nil) -> Progress {
-        connections[index].flags.insert(.resuming)
+        connections[index].queueToResume()
         postponed.insert(connections[index].socket, at: min(place ?? .max, postponed.count))
         return .stopBefore
     }
@@ -41,7 +40,7 @@ extension Clients {
     /// The connection goes on with what it has buffered, unless something else is in its way.
     mutating func goOn(_ index: ConnectionIndex) {
         guard connections[index].flags.isDisjoint(with: .waiting) else { return }
-        connections[index].flags.insert(.resuming)
+        connections[index].queueToResume()
         resumeList.append(connections[index].socket)
         addToFlushList(index)
     }

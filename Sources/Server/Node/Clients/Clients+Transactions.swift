@@ -8,14 +8,8 @@ extension Clients {
     mutating func transaction(of index: ConnectionIndex, _ base: inout CoreBase) -> Transaction {
         if let transaction = connections[index].transaction { return transaction }
         let transaction = Transaction(commands: base.outbox.emptyBatch())
-        connections[index].transaction = transaction
+        connections[index].attach(transaction)
         return transaction
-    }
-
-    /// It goes on without the connection, or is over.
-    mutating func detachTransaction(_ index: ConnectionIndex) {
-        connections[index].flags.subtract([.inTransaction, .awaitsWatch])
-        (connections[index].transaction, connections[index].heldLocks) = (nil, nil)
     }
 
     /// ASKING holds for one request, whatever becomes of it.
@@ -25,14 +19,12 @@ extension Clients {
         guard connections[index].flags.contains(.asking) else { return }
         // A renamed command is known only once it has run.
         let command = request.command.map { StatIndex($0) } ?? connections[index].lastCommand
-        if command != StatIndex(.asking) { connections[index].flags.remove(.asking) }
+        if command != StatIndex(.asking) { connections[index].choose(.asking, false) }
     }
 
     /// Who has had itself closed by a command of its transaction hears nothing of those behind it.
     mutating func silenceIfLeaving(_ index: ConnectionIndex) {
-        if connections[index].afterExec != .stays {
-            connections[index].flags.insert(.replyOff)
-        }
+        if connections[index].afterExec != .stays { connections[index].chooseReplies(.off) }
     }
 
     /// What a client watches: nothing once it has said EXEC.

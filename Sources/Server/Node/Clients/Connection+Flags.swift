@@ -1,7 +1,7 @@
 extension Connection {
     /// States that are on or off.
     @usableFromInline @frozen package struct Flags: OptionSet {
-        /// Gives each flag its bit. A flag that only one file cares about is described there.
+        /// Gives each flag its bit.
         enum Bit: UInt64, CaseIterable {
             case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
             case replySkipNext, replySkipThis, noEvict, noTouch, monitor, unixSocket, readOnly
@@ -111,6 +111,38 @@ extension Connection {
         package static var awaitsReplicas: Self { Self(.awaitsReplicas) }
         /// Has at least one pub/sub subscription.
         package static var subscribed: Self { Self(.subscribed) }
+        /// `HELLO SHARED`: it carries the commands of many clients of a proxy.
+        package static var shared: Self { Self(.shared) }
+        /// It came through a TLS port.
+        static var tls: Self { Self(.tls) }
+        /// It has used RESTORE.PIECE in a cluster, as `coronet cluster restore` does first: all that it writes has fitted on a node before.
+        static var sendsCopies: Self { Self(.sendsCopies) }
+        /// Its user may not do everything, so each request is checked.
+        package static var restricted: Self { Self(.restricted) }
+        /// The users changed while its transaction was executing; it takes the change at the end.
+        static var staleUser: Self { Self(.staleUser) }
+        /// `CLIENT TRACKING` is on: `CoreCaching.trackers` has its options.
+        static var tracking: Self { Self(.tracking) }
+        /// `CoreCaching.readWaits` has reads of it, and its output is sent only as far as the first.
+        static var hasWaitingReads: Self { Self(.hasWaitingReads) }
+        /// `HELLO STAMPEDE`: a proxy, which does the waiting itself.
+        package static var takesMissReports: Self { Self(.takesMissReports) }
+        /// It has written to another core's key, and most of its requests since went there.
+        static var hasStreak: Self { Self(.hasStreak) }
+        /// `CorePlacement` is asked about it when it receives.
+        static var mayMigrate: Self { Self(.mayMigrate) }
+        /// A feature remembers it by its place on this core.
+        package static var staysOnCore: Self { Self(.staysOnCore) }
+        /// Has passed REGION HELLO.
+        package static var regionLink: Self { Self(.regionLink) }
+        /// Executes the commands of scripts. It has no socket.
+        static var scriptClient: Self { Self(.scriptClient) }
+        /// Has said `HELLO SCRIPTERRORS`.
+        package static var marksScriptErrors: Self { Self(.marksScriptErrors) }
+        /// Another core may not have begun a watch of it yet: later commands must not read elsewhere before it has.
+        static var awaitsWatch: Self { Self(.awaitsWatch) }
+        /// It has requests for this core's shard in the turn's wave, which run at the start of the next turn. Later ones follow them there.
+        static var inWave: Self { Self(.inWave) }
     }
 }
 

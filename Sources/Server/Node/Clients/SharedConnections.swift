@@ -7,10 +7,6 @@ import MemoryBudget
 // The output limits apply to each reply instead, and one that exceeds them is replaced by an error. What bounds the
 // connection's total output is that its commands wait while it has a backlog.
 
-extension Connection.Flags {
-    package static var shared: Self { Self(.shared) }
-}
-
 extension Connection {
     /// After this long with a backlog, a shared connection is limited like any other.
     static var sharedBacklogMillisMax: Int64 { 5000 }

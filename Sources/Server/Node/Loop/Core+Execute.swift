@@ -46,9 +46,7 @@ extension Core where Ring: ~Copyable {
         guard !requests.isEmpty else { return }
         let stop = state.run(requests, of: batch, in: bytes)
         if stop == nil, state.clients.connections[index].flags.isDisjoint(with: .waiting) {
-            if state.clients.connections[index].flags.contains(.stepping) {
-                state.clients.connections[index].flags.remove(.stepping)
-            }
+            state.clients.connections[index].ranWithoutBlocking()
             return
         }
         // Its last reply may have made it wait (for the client to read) without any request left to be stopped.

@@ -35,7 +35,7 @@ extension Core where Ring: ~Copyable {
     }
 
     private mutating func flush(_ index: ConnectionIndex) {
-        state.clients.connections[index].flags.remove(.inFlushList)
+        state.clients.connections[index].leaveFlushList()
         if state.own.feedsAOF { state.clients.settleWrittenEnd(index) }
         if state.clients.connections[index].dropsOutput {
             state.clients.connections[index].dropOutput()

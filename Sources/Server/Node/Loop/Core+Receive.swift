@@ -85,7 +85,7 @@ extension Core where Ring: ~Copyable {
             let count = state.clients.receive(upTo: wanted, from: socket, &ring)
             if count < 0 { state.lost(socket, whileSending: false, errno: Int32(-count)) }
             guard count > 0, state.noteReceived(socket, bytes: count) else { return }
-            state.clients.connections[index].flags.insert(.receivesBulk)
+            state.clients.connections[index].receivedLargeArgument()
             noteSituation("mail has come while a large request was received", if: !state.base.office.isEmpty)
             // These bytes may have been sent after the turn began, by a client that knows of mail which has come since.
             state.drainOlderMail()
@@ -229,7 +229,7 @@ extension Core where Ring: ~Copyable {
         let all = 0..<batch.requests.count
         let stop = state.run(all, of: batch, in: buffered.bytes)
         guard let stopped = stop else {
-            if !all.isEmpty { state.clients.connections[index].flags.remove(.stepping) }
+            if !all.isEmpty { state.clients.connections[index].ranWithoutBlocking() }
             return true
         }
         if stopped < all.upperBound { base = Int(batch.requests[stopped].base) }

@@ -33,13 +33,13 @@ extension CoreState {
             }
         case .clientCapa:
             if SmallCommands.namesRedirect(call.arguments) {
-                clients.connections[index].flags.insert(.followsRedirects)
+                clients.connections[index].choose(.followsRedirects)
             }
             clients.connections[index].reply.ok()
         case .clientImportSource: return clientImportSource(index, call)
         case .clientReply: clientReply(index, call)
-        case .clientNoEvict: switchFlag(index, call, .noEvict)
-        case .clientNoTouch: switchFlag(index, call, .noTouch)
+        case .clientNoEvict: switchOption(index, call, .noEvict)
+        case .clientNoTouch: switchOption(index, call, .noTouch)
         case .clientGetRedir, .clientTrackingInfo: return performTracking(index, command, call)
         default: CommandReply.help(of: .client, reply: &clients.connections[index].reply)
         }
@@ -76,16 +76,12 @@ extension CoreState {
     private mutating func clientReply(_ index: ConnectionIndex, _ call: borrowing Call) {
         let mode = call.arguments[2]
         if mode.spells("on") {
-            if clients.connections[index].afterExec == .stays {
-                clients.connections[index].flags.subtract([.replyOff, .replySkipThis])
-            }
+            clients.connections[index].chooseReplies(.on)
             clients.connections[index].reply.ok()
         } else if mode.spells("off") {
-            clients.connections[index].flags.insert(.replyOff)
+            clients.connections[index].chooseReplies(.off)
         } else if mode.spells("skip") {
-            if !clients.connections[index].flags.contains(.replyOff) {
-                clients.connections[index].flags.insert(.replySkipNext)
-            }
+            clients.connections[index].chooseReplies(.skip)
         } else {
             clients.connections[index].reply.syntaxError()
         }
@@ -98,7 +94,7 @@ extension CoreState {
             clients.connections[index].reply.error(
                 "ERR wrong number of arguments for 'client|import-source' command")
         } else if !isLease, !mode.spells("on") {
-            switchFlag(index, call, .importSource)
+            switchOption(index, call, .importSource)
         } else if !isLease, !replication.importMode.isOn {
             clients.connections[index].reply.error("ERR Server is not in import mode")
         } else if clients.connections[index].flags.contains(.restricted),
@@ -112,7 +108,7 @@ extension CoreState {
             clients.connections[index].reply.error(
                 "ERR a node of a region, or with limits for key groups, takes no import source")
         } else if !isLease {
-            switchFlag(index, call, .importSource)
+            switchOption(index, call, .importSource)
         } else if let millis = Decimal.parse(call.arguments[3]),
             (0...ImportMode.leaseMillisMax).contains(millis)
         {
@@ -132,17 +128,14 @@ extension CoreState {
     }
 
     /// CLIENT NO-EVICT, CLIENT NO-TOUCH: ON | OFF
-    private mutating func switchFlag(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ flag: Connection.Flags
+    private mutating func switchOption(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ option: Connection.Option
     ) {
         let mode = call.arguments[2]
-        if mode.spells("on") {
-            clients.connections[index].flags.insert(flag)
-        } else if mode.spells("off") {
-            clients.connections[index].flags.remove(flag)
-        } else {
+        guard mode.spells("on") || mode.spells("off") else {
             return clients.connections[index].reply.syntaxError()
         }
+        clients.connections[index].choose(option, mode.spells("on"))
         clients.connections[index].reply.ok()
     }
 
@@ -177,7 +170,7 @@ extension CoreState {
         where clients.connections[index].id == wanted && clients.connections[index].flags.contains(.open)
             && clients.connections[index].flags.isDisjoint(with: [.closing, .replicationLink, .memcached])
         {
-            clients.connections[index].flags.insert(.staysOnCore)
+            clients.connections[index].bindToCore()
             return [ClientAddress(clients.connections[index].socket, on: base.id)]
         }
         return []

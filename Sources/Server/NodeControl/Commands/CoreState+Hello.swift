@@ -38,9 +38,9 @@ extension CoreState {
             case .login(let name, let password):
                 guard logIn(index, name: name, password: password) else { return }
             case .label(let label): setLabel(label, of: index)
-            case .scriptErrors: clients.connections[index].flags.insert(.marksScriptErrors)
-            case .shared: clients.connections[index].flags.insert(.shared)
-            case .stampede: clients.connections[index].flags.insert(.takesMissReports)
+            case .scriptErrors: clients.connections[index].choose(.marksScriptErrors)
+            case .shared: clients.connections[index].choose(.shared)
+            case .stampede: clients.connections[index].choose(.takesMissReports)
             case .messages:
                 if base.node.awaitsBus { return clients.connections[index].reply.error(Refusal.loading) }
             case .invalid(let reply): return clients.connections[index].reply.raw(reply.span.raw)
@@ -69,16 +69,12 @@ extension CoreState {
         if clients.connections[index].flags.contains(.monitor) {
             forgetMonitor(clients.connections[index].socket)
         }
-        clients.connections[index].flags.subtract([
-            .monitor, .readOnly, .replyOff, .replySkipNext, .noTouch, .authenticated, .marksScriptErrors,
-            .shared, .importSource,
-        ])
-        clients.connections[index].account = nil
+        clients.connections[index].resetOptions()
         forgetTransaction(index)
         endSubscriptions(of: index)
         endCaching(index)
         logOut(index)
-        clients.connections[index].database = DatabaseIndex(rawValue: 0)
+        clients.connections[index].select(DatabaseIndex(rawValue: 0))
         clients.connections[index].reply.version = .v2
         if clients.connections[index].identity != nil { setLabel(.name([]), of: index) }
         clients.connections[index].reply.simple("RESET")
@@ -95,8 +91,7 @@ extension CoreState {
             clients.connections[index].reply.error(Denial.failedLogin.error)
             return false
         }
-        clients.assign(user, to: index)
-        clients.connections[index].flags.insert(.authenticated)
+        clients.connections[index].become(user, isLogin: true)
         return true
     }
 
@@ -109,7 +104,7 @@ extension CoreState {
         }
         guard !clients.connections[index].flags.contains(.monitor) else { return .goOn }
         let monitor = Monitor(core: base.id, client: clients.connections[index].socket)
-        clients.connections[index].flags.insert(.monitor)
+        clients.connections[index].beginMonitoring()
         return askAllCores(for: index) { state in
             state.monitors.add(monitor)
         } finish: { state, _, reply in

@@ -92,7 +92,7 @@ extension CoreState {
         let pending = awaitClusterReply(index, isReport: isReport)
         cluster.submit(query, from: client, for: pending)
         if cluster.importConnections[clients.connections[index].id] != nil {
-            clients.connections[index].flags.insert(.staysOnCore)
+            clients.connections[index].bindToCore()
         }
         performClusterActions()
         return isReport ? .goOn : .stopAfter
@@ -124,11 +124,7 @@ extension CoreState {
         guard hasCluster || clients.connections[index].flags.contains(.followsRedirects) else {
             return refuseCluster(index)
         }
-        if isReadOnly {
-            clients.connections[index].flags.insert(.readOnly)
-        } else {
-            clients.connections[index].flags.remove(.readOnly)
-        }
+        clients.connections[index].choose(.readOnly, isReadOnly)
         clients.connections[index].reply.ok()
     }
 
@@ -137,7 +133,7 @@ extension CoreState {
         guard hasCluster else { return refuseCluster(index) }
         // Inside a transaction it has no next request.
         if cluster.isOn, !clients.connections[index].flags.contains(.executing) {
-            clients.connections[index].flags.insert(.asking)
+            clients.connections[index].choose(.asking)
         }
         clients.connections[index].reply.ok()
     }

@@ -49,8 +49,7 @@ extension CoreState {
         let kind: RegionWelcome.Kind = cluster.isOn ? .cluster : replication.isReplica ? .replica : .primary
         let outcome = regions.perform(
             command, call.arguments, as: kind, now: base.now, reply: &clients.connections[index].reply)
-        if outcome.isLink == true { clients.connections[index].flags.insert(.regionLink) }
-        if outcome.isLink == false { clients.connections[index].flags.remove(.regionLink) }
+        if let isLink = outcome.isLink { clients.connections[index].choose(.regionLink, isLink) }
         if outcome.needsFirstCore {
             let pending = deferReply(index)
             regions.ask(outcome, client: clients.connections[index].id, pending: pending)

@@ -29,14 +29,13 @@ extension CoreState {
         case .adoptReplica(let replica): adopt(replica)
         case .closeAfterSending(let client): clients.closeAfterReply(client.index)
         case .releaseReplies(let client, let unblocks):
-            clients.connections[client.index].flags.remove(.awaitsReplicas)
+            clients.connections[client.index].releaseReplies(from: .replicas)
             clients.addToFlushList(client.index)
             if unblocks { clients.unblock(client) }
 
         case .openApplier(let client, let descriptor, let database, let isFurther):
             open(client, descriptor: descriptor, through: .main)
-            clients.connections[client.index].flags.formUnion([.authenticated, .primaryLink])
-            clients.connections[client.index].database = database
+            clients.connections[client.index].becomePrimaryLink(in: database)
             if isFurther { clients.uncount(client.index, base) }
         case .closeApplier(let client): closed(client)
         case .applyCommands(let ranges, let link, let client): apply(ranges, of: link.input, client.index)
@@ -107,7 +106,7 @@ extension CoreState {
             identity.replicaOptions = options
             clients.connections[index].identity = identity
         case .joinedReplica:
-            clients.connections[index].flags.formUnion([.replicaLink, .replyOff])
+            clients.connections[index].becomeReplicaLink()
             // The replica is one client: its first connection.
             leaveReserve(index)
             clients.uncount(index, base)
@@ -149,7 +148,7 @@ extension CoreState {
         fulfil(client, ticket: replica.reply.ticket, with: ByteBuffer().bytes)
         clients.unblock(client)
         guard clients.isCurrent(client), !clients.connections[index].isLeaving else { return }
-        clients.connections[index].flags.formUnion([.replicaLink, .replyOff])
+        clients.connections[index].becomeReplicaLink()
         admin.reserve.keep(replica: client)
         withReplication { replication, _ in replication.openFeed(replica) }
     }

@@ -23,14 +23,11 @@ extension CoreState {
             plain.command, plain.arguments, hash: plain.hash, database: plain.database, now: plain.now,
             flags: plain.flags.union(.mayBlock), stringLengthMax: base.tuning.parserLimits.maxBulkLength,
             databaseCount: base.tuning.databases, random: plain.random)
-        let wantsReply = clients.connections[index].flags.isDisjoint(with: .silenced)
-        // The outcome must be seen even if the client wants no reply.
-        let silence = clients.connections[index].flags.intersection(.silenced)
-        clients.connections[index].flags.subtract(silence)
+        let silence = clients.connections[index].suspendSilence()
+        let wantsReply = silence.isEmpty
         let start = clients.beginReply(index)
         _ = checkedOwner.map { hop(index, call, to: $0) } ?? routeMany(index, call, profile)
-        clients.connections[index].flags.formUnion(silence)
-        if !wantsReply { clients.connections[index].passSilence() }
+        clients.connections[index].restoreSilence(silence)
         let isAnswered = clients.connections[index].order.isEmpty
         let wait = clients.connections[index].reply.takeWait()
         if !wantsReply { clients.connections[index].reply.buffer.truncate(to: start) }
@@ -49,7 +46,7 @@ extension CoreState {
     @inline(never)
     mutating func concludeAttempt(_ socket: SocketID, ticket: UInt32, with reply: RawSpan, or wait: Wait?) {
         guard let attempt = blocking.attempts.removeValue(forKey: socket) else { return }
-        clients.connections[socket.index].wait = .earlierReplies
+        clients.connections[socket.index].awaitOnlyReplies()
         fulfil(socket, ticket: ticket, with: attempt.wantsReply ? reply : RawSpan())
         guard let wait else { return clients.unblock(socket) }
         park(socket.index, attempt, wait)

@@ -5,8 +5,7 @@ extension CoreState {
     /// Later requests of the connection wait in its query buffer.
     /// A later call replaces the reason.
     package mutating func block(_ index: ConnectionIndex, for reason: WaitReason) {
-        clients.connections[index].flags.formUnion([.blocked, .stepping])
-        clients.connections[index].wait = reason
+        clients.connections[index].block(for: reason)
         guard reason.isOpenEnded else { return }
         if clients.connections[index].flags.contains(.receivePaused) { limitQueryBuffer(index) }
         if clients.connections[index].flags.contains(.peerClosed) { giveUp(index) }
@@ -45,7 +44,7 @@ extension CoreState {
     mutating func throttle(_ index: ConnectionIndex) {
         // Others wait for its keys: it goes on, whether it reads or not.
         guard !clients.connections[index].flags.contains(.executing) else { return }
-        clients.connections[index].flags.insert(.throttled)
+        clients.connections[index].throttle()
         limitQueryBuffer(index)
     }
 
@@ -76,7 +75,7 @@ extension Core where Ring: ~Copyable {
                     continue
                 }
                 let index = socket.index
-                state.clients.connections[index].flags.remove(.resuming)
+                state.clients.connections[index].resume()
                 if state.clients.connections[index].flags.contains(.executing) {
                     _ = state.continueExecuting(index)
                 }

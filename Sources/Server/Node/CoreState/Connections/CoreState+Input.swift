@@ -25,36 +25,24 @@ extension CoreState {
         enforceLimits(index)
         let count = clients.connections[index].queryBuffer.count
         let flags = clients.connections[index].flags
-        if flags.contains(.throttled), !flags.contains(.shared),
-            count > max(base.tuning.blockedInputLimit, clients.connections[index].outputBytes)
-        {
-            // What it asks takes more room by now than what it does not read: most replies are shorter than their requests.
-            clients.connections[index].patience = UInt32(
-                clamping: (clients.connections[index].outputBytes + count) >> 10)
-            return clients.endThrottle(index)
-        }
-        // While it is blocked the peer's window fills instead. Not so for one that is throttled: many clients write all of a
-        // pipeline before they read, and would never get there. Nor while it must be seen whether the client leaves.
-        // A proxy reads while it writes, so its shared connection is always paused rather than closed.
-        let mayPause =
-            flags.contains(.shared)
-            ? flags.contains(anyOf: [.waiting, .executing])
-            : flags.contains(anyOf: [.blocked, .resuming, .executing])
-                && !flags.contains(.throttled) && !clients.connections[index].waitsOpenEnded
-        let limit =
-            flags.contains(.authenticated)
-            ? base.tuning.queryBufferLimit : CoreTuning.unauthenticatedQueryBufferLimit
-        if count > limit, !mayPause {
+        let output = clients.connections[index].outputBytes
+        let verdict = InputVerdict(
+            flags, waitsOpenEnded: clients.connections[index].waitsOpenEnded, input: count, output: output,
+            pausesAbove: base.tuning.blockedInputLimit,
+            closesAbove: flags.contains(.authenticated)
+                ? base.tuning.queryBufferLimit : CoreTuning.unauthenticatedQueryBufferLimit)
+        if count == 0 { clients.connections[index].usedUpInput() }
+        switch verdict {
+        case .unchanged: break
+        case .pauseReceiving, .resumeReceiving:
+            let change = clients.connections[index].changeReceiving(isPause: verdict == .pauseReceiving)
+            clients.receiveList.append(change)
+        case .close:
             base.statistics.counters.queryBufferLimitDisconnections += 1
-            return requestClose(clients.connections[index].socket)
+            requestClose(clients.connections[index].socket)
+        case .endThrottle:
+            clients.connections[index].patience = UInt32(clamping: (output + count) >> 10)
+            clients.endThrottle(index)
         }
-        let isPaused = flags.contains(.receivePaused)
-        let most = isPaused ? base.tuning.blockedInputLimit / 2 : base.tuning.blockedInputLimit
-        if count == 0 { clients.connections[index].flags.remove(.receivesBulk) }
-        let mustPause = mayPause && count > (flags.contains(.receivesBulk) ? BulkInput.bytesMin : most)
-        guard mustPause != isPaused, !flags.contains(.peerClosed) else { return }
-        clients.connections[index].flags.formSymmetricDifference(.receivePaused)
-        clients.receiveList.append(
-            ReceiveChange(socket: clients.connections[index].socket, isPause: mustPause))
     }
 }

@@ -19,7 +19,7 @@ extension Core where Ring: ~Copyable {
         acceptPacing.noteAccepted()
         state.open(event.socket, descriptor: descriptor, through: origin)
         if ListenerIndex.isTLS(Int(event.count)) {
-            state.clients.connections[event.socket.index].flags.insert(.tls)
+            state.clients.connections[event.socket.index].beginTLS()
         }
         if state.base.node.connections > state.entryRules.maxClients { makeRoom() }
         if state.letIn(event.socket.index, through: origin) { ring.startReceiving(event.socket) }
@@ -41,10 +41,15 @@ extension CoreState {
         clients.connections.makePlace(index)
         clients.connections[index] = Connection(
             socket: socket, descriptor: descriptor, id: base.node.takeClientID(), now: base.now.rawValue)
-        clients.connections[index].flags = [.open, .counted]
+        let origin: Connection.Origin =
+            switch listener {
+            case .unix: .unixSocket
+            case .corePort: .corePort
+            case .memcached: .memcached
+            default: .mainPort
+            }
+        clients.connections[index].open(through: origin)
         logOut(index)
-        if listener == .unix { clients.connections[index].flags.insert(.unixSocket) }
-        if listener == .corePort { clients.connections[index].flags.insert(.corePort) }
         if listener == .memcached { clients.beginMemcachedSession(index) }
         clients.connectionCount += 1
         base.node.clientCount.value.add(1, ordering: .relaxed)
@@ -64,7 +69,7 @@ extension CoreState {
             turnAway(index)
         } else {
             clients.uncount(index, base)
-            clients.connections[index].flags.insert(.inReserve)
+            clients.connections[index].enterReserve()
             follow(
                 admin.reserve.enter(
                     clients.connections[index].socket, isLocal: listener == .unix, at: base.instant), index
@@ -107,7 +112,7 @@ extension CoreState {
     }
 
     package mutating func leaveReserve(_ index: ConnectionIndex) {
-        if clients.connections[index].flags.remove(.inReserve) != nil {
+        if clients.connections[index].leaveReserve() {
             admin.reserve.remove(clients.connections[index].socket)
         }
     }
@@ -116,7 +121,7 @@ extension CoreState {
         if verdict == .refused { turnAway(index) }
         guard case .holds(let displaced) = verdict else { return }
         if let displaced { turnAway(displaced.index) }
-        guard clients.connections[index].flags.insert(.counted).inserted else { return }
+        guard clients.connections[index].takeClientPlace() else { return }
         clients.connectionCount += 1
         base.node.clientCount.value.add(1, ordering: .relaxed)
         base.statistics.counters.connectionsAccepted += 1
@@ -155,7 +160,7 @@ extension CoreState {
     mutating func peerClosed(_ socket: SocketID) {
         let index = socket.index
         guard clients.isCurrent(socket) else { return }
-        clients.connections[index].flags.insert(.peerClosed)
+        clients.connections[index].endInput()
         if clients.connections[index].waitsOpenEnded { return giveUp(index) }
         clients.addToFlushList(index)
     }
@@ -171,12 +176,12 @@ extension CoreState {
             ])
         else { return requestClose(socket) }
         if whileSending {
-            clients.connections[index].flags.remove(.sending)
+            clients.connections[index].endSend()
             recycleBuffer(index)
         }
         // After a reset the kernel still delivers what it had received, and then reports the end of the stream.
         let mayReceiveMore = whileSending && (code == EPIPE || code == ECONNRESET)
-        if !mayReceiveMore { clients.connections[index].flags.insert(.peerClosed) }
+        if !mayReceiveMore { clients.connections[index].endInput() }
         clients.stopReplying(index)
     }
 
@@ -211,17 +216,14 @@ extension CoreState {
             return
         }
         if clients.isPrimaryLink(socket.index) { return withReplication { $0.dropPrimaryLink(&$1) } }
-        // All of a transaction, or nothing; but nobody hears of it any more.
         if clients.connections[socket.index].flags.contains(.executing) {
-            clients.connections[socket.index].afterExec = .closes
-            clients.connections[socket.index].flags.insert(.replyOff)
-            return
+            return clients.connections[socket.index].closeAfterExec()
         }
         if clients.connections[socket.index].flags.contains(.replicaLink) {
             withReplication { replication, _ in replication.closeFeed(on: socket) }
         }
         clients.reportClosed(socket.index, base)
-        clients.connections[socket.index].flags.insert(.closing)
+        clients.connections[socket.index].beginClosing()
         clients.uncount(socket.index, base)
         clients.closeList.append(socket)
         abandonWait(of: socket)
@@ -299,7 +301,7 @@ extension CoreState {
     mutating func sent(_ socket: SocketID) {
         guard clients.isCurrent(socket) else { return }
         let index = socket.index
-        clients.connections[index].flags.remove(.sending)
+        clients.connections[index].endSend()
         clients.connections[index].lastActiveAt = base.now.rawValue
         let rest = clients.connections[index].sendingBytes - Int(clients.connections[index].takenKiB) << 10
         base.statistics.counters.bytesSent &+= UInt64(rest)

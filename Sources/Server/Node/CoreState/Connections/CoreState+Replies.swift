@@ -148,7 +148,7 @@ extension CoreState {
         let call = body.call(of: request, at: base.now, base.tuning)
         let read = MissedRead(call, version: request.version, owner: base.owner(of: call.arguments[1]))
         caching.noteMiss(read, report, in: body.reply(position), of: client, ticket: ticket)
-        clients.connections[index].flags.insert(.hasWaitingReads)
+        clients.connections[index].holdReplies(for: .missedKeys)
         clients.lendBuffer(index)
         settleReplies(index)
         return true
@@ -186,7 +186,7 @@ extension CoreState {
         performCachingActions()
         let count = caching.takeSendable(
             own.feedsAOF ? releasable(index) : clients.connections[index].reply.buffer.count, of: client)
-        if !caching.hasWaitingReads(client) { clients.connections[index].flags.remove(.hasWaitingReads) }
+        if !caching.hasWaitingReads(client) { clients.connections[index].releaseReplies(from: .missedKeys) }
         if count > 0 { clients.connections[index].beginSend(count) }
         return count > 0
     }

@@ -27,7 +27,7 @@ extension CoreState {
         let index = SmallCommands.database(
             call.arguments[1], of: base.tuning.databases, &clients.connections[connection].reply)
         guard let index else { return }
-        clients.connections[connection].database = index
+        clients.connections[connection].select(index)
         clients.connections[connection].reply.ok()
     }
 }

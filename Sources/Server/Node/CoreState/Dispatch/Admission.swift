@@ -86,11 +86,6 @@ extension CoreState {
     }
 }
 
-extension Connection.Flags {
-    /// It has used RESTORE.PIECE in a cluster, as `coronet cluster restore` does first: all that it writes has fitted on a node before.
-    static var sendsCopies: Self { Self(.sendsCopies) }
-}
-
 // Which memory limits are in a request's way. `makeRoom` deals with them.
 extension CoreState {
     /// Whether a request brings data from another node or a backup.

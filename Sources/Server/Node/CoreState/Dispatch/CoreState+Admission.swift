@@ -15,7 +15,7 @@ extension CoreState {
         let isOverLimit =
             profile.flags.contains(.denyOOM)
             ? own.isOverMemory(with: command, arguments, base) : isQueued && own.isOverMemory(base)
-        if command == .restorePiece { clients.connections[index].flags.insert(.sendsCopies) }
+        if command == .restorePiece { clients.connections[index].choose(.sendsCopies) }
         if isCopy(index, command) { own.memory.noteCopy(at: base.instant) }
         guard
             isOverLimit || !base.conditions.isEmpty && !clients.isPrimaryLink(index) || pause.isActive

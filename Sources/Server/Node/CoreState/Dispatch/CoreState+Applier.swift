@@ -93,7 +93,7 @@ extension CoreState {
             base.statistics.cyclesMark = Cycles.now()
             for request in requests {
                 let record = part.frame.records[records[records.startIndex]]
-                clients.connections[index].database = DatabaseIndex(number: record.database ?? part.database)
+                clients.connections[index].select(DatabaseIndex(number: record.database ?? part.database))
                 let arguments = Arguments(
                     bytes: bytes.span.raw.extracting(record.bytes),
                     ranges: ranges.span.extracting(record.arguments))

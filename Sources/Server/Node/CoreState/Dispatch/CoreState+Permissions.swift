@@ -6,13 +6,6 @@ import Reactor
 import Service
 import Wire
 
-extension Connection.Flags {
-    /// Its user may not do everything, so each request is checked.
-    package static var restricted: Self { Self(.restricted) }
-    /// The users changed while its transaction was executing; it takes the change at the end.
-    static var staleUser: Self { Self(.staleUser) }
-}
-
 // Which user a connection has, and the check of its requests. On the connection's core.
 //
 // `restricted` is one of the flags that the dispatcher tests anyway, so an unrestricted user pays nothing.
@@ -32,9 +25,7 @@ extension CoreState {
     /// For a new or reset connection: the default user, logged in if that needs no password.
     package mutating func logOut(_ index: ConnectionIndex) {
         let users = users(for: index)
-        clients.assign(users.defaultUser, to: index)
-        clients.connections[index].flags.remove(.authenticated)
-        if users.anonymousUser != nil { clients.connections[index].flags.insert(.authenticated) }
+        clients.connections[index].logOut(among: users)
     }
 
     // MARK: Checking
@@ -71,7 +62,7 @@ extension CoreState {
             forgetTransaction(index)
             error = Refusal.discarded(error)
         } else if flags.contains(.inTransaction) {
-            clients.connections[index].transaction?.hasErrors = true
+            clients.connections[index].failedToQueue()
         }
         return reject(index, statIndex) { $0.error(error) }
     }
@@ -93,9 +84,7 @@ extension CoreState {
         where clients.connections[index].flags.contains(.open) && !clients.isPrimaryLink(index) {
             let isAsker = clients.connections[index].socket == asker
             if clients.connections[index].flags.contains(.executing), !isAsker {
-                // A transaction runs as a whole, with the permissions that it began with.
-                clients.connections[index].user = clients.connections[index].user ?? old.defaultUser
-                clients.connections[index].flags.insert(.staleUser)
+                clients.connections[index].keepUser(of: old)
             } else {
                 refreshUser(index, awaitsReply: isAsker)
             }
@@ -108,8 +97,7 @@ extension CoreState {
         guard let user = users.current(clients.connections[index].user ?? users.defaultUser) else {
             return closeForAccess(index, afterReply: awaitsReply)
         }
-        clients.assign(user, to: index)
-        if users.anonymousUser != nil { clients.connections[index].flags.insert(.authenticated) }
+        clients.connections[index].become(user, isLogin: users.anonymousUser != nil)
         let socket = clients.connections[index].socket
         if let waiter = blocking.waiters[socket], let error = clients.revocation(of: waiter, base) {
             endWait(of: socket, .error(error))

@@ -97,7 +97,7 @@ extension CoreState {
     /// Replies have come, or the connection is closed.
     @inline(never)
     mutating func settleDependencies(_ index: ConnectionIndex, isClosed: Bool = false) {
-        if clients.connections[index].order.isEmpty { clients.connections[index].flags.remove(.awaitsWatch) }
+        if clients.connections[index].order.isEmpty { clients.connections[index].gotAllReplies() }
         guard clients.connections[index].flags.contains(.hasDependencies) else { return }
         let (number, head) = (
             clients.connections[index].dependencies, clients.connections[index].order.headTicket
@@ -109,7 +109,7 @@ extension CoreState {
         }
         guard isClosed || clients.dependencies[number].isOver(at: head) else { return }
         clients.dependencies.close(number)
-        clients.connections[index].flags.remove(.hasDependencies)
+        clients.connections[index].endDependencies()
     }
 }
 

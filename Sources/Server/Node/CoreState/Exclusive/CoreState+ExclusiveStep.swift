@@ -140,8 +140,7 @@ extension CoreState {
         _ = base.statistics.noteCall(StatIndex(.exec), tracksLatency: base.tuning.tracksLatency)
         let start = clients.beginReply(index)
         clients.connections[index].reply.array(transaction.count)
-        clients.connections[index].flags.remove(.inTransaction)
-        clients.connections[index].flags.insert(.executing)
+        clients.connections[index].beginExecuting()
         endReply(index, since: start)
         return continueExecuting(index, isInPlace: true)
     }

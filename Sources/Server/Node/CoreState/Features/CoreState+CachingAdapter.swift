@@ -106,7 +106,7 @@ extension CoreState {
             case .resume(let client):
                 guard clients.isCurrent(client) else { break }
                 if clients.connections[client.index].wait == .lease {
-                    clients.connections[client.index].wait = .earlierReplies
+                    clients.connections[client.index].awaitOnlyReplies()
                 }
                 clients.resumeWhenAnswered.append(client)
             case .announce(let news): announce(news)
@@ -252,20 +252,19 @@ extension CoreState {
             clients.connections[index].flags, base.owner(of: plain.arguments[1]) == base.id
         )
         chooseExpiryView(for: plain.flags)
-        // A waiting read would hold up a transaction, the replication stream, pushes or a proxy's other clients.
-        guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
-            !flags.contains(.shared) || flags.contains(.takesMissReports)
-        else { return routeWithinLimit(index, plain, profile) }
-        guard !hasDependencies(index, plain), !(isHere && flags.contains(.inWave)) else {
-            return stopUntilAnswered(index)
+        let isSingle = Stampede.isSingleRead(plain.command, plain.arguments)
+        let way = ProtectedRead.choose(flags, isHere: isHere, isSingle: isSingle) {
+            hasDependencies(index, plain)
+        } mayHaveToFill: {
+            if isHere, own.locks.isIdle, Stampede.isPlainHit(plain, on: &own.shard) { return false }
+            return !flags.contains(.restricted) || clients.user(of: index, base).mayFill(plain.arguments[1])
         }
-        guard Stampede.isSingleRead(plain.command, plain.arguments) else {
-            return routeProtectedKeys(index, plain, profile)
+        switch way {
+        case .plain: return routeWithinLimit(index, plain, profile)
+        case .afterReplies: return stopUntilAnswered(index)
+        case .keyByKey: return routeProtectedKeys(index, plain, profile)
+        case .marked: break
         }
-        guard !isHere || !own.locks.isIdle || !Stampede.isPlainHit(plain, on: &own.shard),
-            // Others would wait in vain for a reader that cannot write.
-            !flags.contains(.restricted) || clients.user(of: index, base).mayFill(plain.arguments[1])
-        else { return routeWithinLimit(index, plain, profile) }
         guard !lending.isHolding else { return clients.postpone(index) }
         let call = Stampede.marked(plain)
         guard isHere else { return routeWithinLimit(index, call, profile) }
@@ -303,7 +302,7 @@ extension CoreState {
         if caching.noteMultiRead(
             call, places: places, version: version, of: client, offset: offset, at: base.instant)
         {
-            clients.connections[index].flags.insert(.hasWaitingReads)
+            clients.connections[index].holdReplies(for: .missedKeys)
         }
         return progress
     }
@@ -394,15 +393,6 @@ extension CoreState {
     func revokeCopies(writtenBy command: CommandID, _ arguments: Arguments) {
         caching.copies.revoke(writtenBy: command, base.commands.profile(of: command), arguments, own.shard)
     }
-}
-
-extension Connection.Flags {
-    /// `CLIENT TRACKING` is on: `CoreCaching.trackers` has its options.
-    static var tracking: Self { Self(.tracking) }
-    /// `CoreCaching.readWaits` has reads of it, and its output is sent only as far as the first.
-    static var hasWaitingReads: Self { Self(.hasWaitingReads) }
-    /// `HELLO STAMPEDE`: a proxy, which does the waiting itself.
-    package static var takesMissReports: Self { Self(.takesMissReports) }
 }
 
 extension LeaseWaiter {

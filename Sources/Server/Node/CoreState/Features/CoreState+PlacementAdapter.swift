@@ -14,12 +14,6 @@ final class MigratingConnection: @unchecked Sendable {
 }
 
 extension Connection.Flags {
-    /// It has written to another core's key, and most of its requests since went there.
-    static var hasStreak: Self { Self(.hasStreak) }
-    /// `CorePlacement` is asked about it when it receives.
-    static var mayMigrate: Self { Self(.mayMigrate) }
-    /// A feature remembers it by its place on this core.
-    package static var staysOnCore: Self { Self(.staysOnCore) }
     /// What no state outside the connection goes with. Any other flag keeps it on its core.
     fileprivate static var portable: Self {
         [
@@ -38,8 +32,7 @@ extension CoreState {
             clients.connections[index].flags.contains(.hasStreak) || core != base.id && isWrite()
         else { return }
         let (hasStreak, isDrawn) = placement.noteRequest(of: index.offset, to: core, isWrite: isWrite())
-        guard hasStreak else { return clients.connections[index].flags.subtract(.hasStreak) }
-        clients.connections[index].flags.formUnion(isDrawn ? [.hasStreak, .mayMigrate] : .hasStreak)
+        clients.connections[index].followRequests(hasStreak: hasStreak, isDrawn: isDrawn)
     }
 
     /// Nil unless the connection should migrate and has nothing under way, except perhaps a send.
@@ -53,7 +46,7 @@ extension CoreState {
         else { return nil }
         let core = placement.destination(of: index.offset, isEnabled: base.tuning.migratesConnections)
         if core == nil, placement.home(of: index.offset) == base.id {
-            clients.connections[index].flags.remove(.mayMigrate)
+            clients.connections[index].settleAtHome()
         }
         return core
     }

@@ -10,12 +10,13 @@ extension CoreState {
 
     /// The connection is closed or reset.
     package mutating func endSubscriptions(of index: ConnectionIndex) {
-        if clients.connections[index].flags.remove(.subscribed) != nil { pubsub.endSubscriptions(of: index) }
+        guard clients.connections[index].flags.contains(.subscribed) else { return }
+        clients.connections[index].changedSubscriptions(hasAny: false)
+        pubsub.endSubscriptions(of: index)
     }
 
     package mutating func updateSubscribedFlag(_ index: ConnectionIndex) {
-        clients.connections[index].flags.remove(.subscribed)
-        if pubsub.isSubscriber(index) { clients.connections[index].flags.insert(.subscribed) }
+        clients.connections[index].changedSubscriptions(hasAny: pubsub.isSubscriber(index))
     }
 
     mutating func refuseWhileSubscribed(

@@ -3,11 +3,6 @@ import Hooks
 import Regions
 import Wire
 
-extension Connection.Flags {
-    /// Has passed REGION HELLO.
-    package static var regionLink: Self { Self(.regionLink) }
-}
-
 // A core of a region is in use from its start, so it never leaves `active`.
 extension CoreState {
     mutating func prepareRegion(_ context: RegionContext) {

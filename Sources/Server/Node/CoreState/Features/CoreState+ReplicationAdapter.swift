@@ -148,7 +148,7 @@ extension CoreState {
             return nil
         }
         guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
-        clients.connections[index].flags.insert(.awaitsReplicas)
+        clients.connections[index].holdReplies(for: .replicas)
         replication.holdWrites(
             of: clients.connections[index].socket, replyStart: clients.connections[index].reply.buffer.count)
         base.active.insert(.replication)

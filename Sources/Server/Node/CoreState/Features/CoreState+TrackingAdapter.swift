@@ -61,8 +61,7 @@ extension CoreState {
     package mutating func setTracking(
         _ options: TrackingOptions?, target: ClientAddress?, of index: ConnectionIndex
     ) {
-        clients.connections[index].flags.remove(.tracking)
-        if options != nil { clients.connections[index].flags.insert(.tracking) }
+        clients.connections[index].choose(.tracking, options != nil)
         if exclusive.activeClient == index { exclusive.activeClientHasShards = false }
         // Every core knows before any write that follows the reply.
         if base.coreCount > 1 { base.office.needsFence = true }

@@ -47,9 +47,7 @@ extension CoreState {
         if clients.heldReplies.health == .failing, clients.connections[index].flags.contains(.shared) {
             return requestClose(clients.connections[index].socket)
         }
-        guard !clients.connections[index].flags.contains(.held) else { return }
-        clients.connections[index].flags.insert(.held)
-        clients.heldReplies.connections.append(index)
+        if clients.connections[index].holdReplies(for: .log) { clients.heldReplies.connections.append(index) }
     }
 }
 

@@ -48,7 +48,7 @@ extension CoreState {
     mutating func disconnect(_ index: ConnectionIndex, over limit: ClientLimit) {
         // A running command holds an offset into the buffer; without a limit on all clients nobody notes whose that is.
         if clients.clientBudget.replying == index || !base.tuning.limitsClients {
-            clients.connections[index].flags.insert(.dropsOutput)
+            clients.connections[index].dropOutputAtFlush()
         } else {
             clients.connections[index].dropOutput()
         }

@@ -98,9 +98,9 @@ extension CoreState {
         clients.bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
         guard clients.connections[index].inFlight.isEmpty else { return true }
         // The flush list is being walked and is emptied afterwards, so `sent` must not add to it.
-        clients.connections[index].flags.insert(.inFlushList)
+        _ = clients.connections[index].enterFlushList()
         sent(clients.connections[index].socket)
-        clients.connections[index].flags.remove(.inFlushList)
+        clients.connections[index].leaveFlushList()
         closeIfDone(index)
         return false
     }

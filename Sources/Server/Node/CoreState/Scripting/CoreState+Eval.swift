@@ -21,26 +21,23 @@ extension CoreState {
         var holder =
             clients.connections[index].flags.contains(.executing) ? clients.connections[index].heldLocks : nil
         let core = request.keyCount > 0 ? base.owner(of: arguments[3]) : base.id
-        request.isExclusive = holder != nil || base.coreCount > 1 && !fits(on: core, request, arguments)
-        if request.isExclusive { exclusive.isNeeded = true }
-        if scripting.stepHolder?.shards.contains(core) == true, exclusive.takesLocalScripts,
-            request.script.reach == .declared, clients.connections[index].order.isEmpty
-        {
-            request.isExclusive = true
+        let declaresKeys = request.script.reach == .declared
+        let facts = ScriptPlan.Facts(
+            isInTransaction: holder != nil,
+            spansCores: holder == nil && base.coreCount > 1 && !fits(on: core, request, arguments),
+            fitsOpenStep: scripting.stepHolder?.shards.contains(core) == true && exclusive.takesLocalScripts
+                && declaresKeys,
+            mayBorrowShards: base.mayLendShard, checksKeys: request.checksKeys != nil,
+            mayPublish: request.script.mayPublish, awaitsReplies: !clients.connections[index].order.isEmpty)
+        let plan = ScriptPlan.choose(facts) {
+            declaresKeys
+                ? hasDependencies(index, call) : clients.connections[index].flags.contains(.hasDependencies)
         }
-        // Requests to one core stay in order on their way. A script for all would overtake them, and so would a script's messages.
-        let goesAlone = request.isExclusive || request.checksKeys != nil || request.script.mayPublish
-        if !clients.connections[index].order.isEmpty {
-            if goesAlone { return stopUntilAnswered(index) }
-            let staysBehind =
-                request.script.reach == .declared
-                ? !hasDependencies(index, call)
-                : !clients.connections[index].flags.contains(.hasDependencies)
-            guard staysBehind else { return stopUntilAnswered(index) }
-            base.requestFence()
-        }
-        // Where shards are not lent, a script is better off on the core of its first key.
-        if request.isExclusive, holder == nil, request.checksKeys == nil, base.mayLendShard {
+        request.isExclusive = plan.place != .owner
+        if facts.isInTransaction || facts.spansCores { exclusive.isNeeded = true }
+        if plan.start == .afterReplies { return stopUntilAnswered(index) }
+        if plan.start == .behindFence { base.requestFence() }
+        if plan.place == .exclusiveStep {
             let shards = shardsNeeded(by: call.command, arguments, reach: request.script.reach)
             holder = joinExclusiveStep(index, needing: shards)
             if holder == nil { return awaitExclusiveStep(index, needing: shards) }
@@ -52,7 +49,7 @@ extension CoreState {
         }
         clients.connections[index].lastCommand = StatIndex(call.command)
         // Scripts that hold all shards run one at a time anyway. On one core they share their steps.
-        let holdsAll = request.isExclusive && request.script.reach != .declared
+        let holdsAll = request.isExclusive && !declaresKeys
         notePlace(index, holdsAll ? .first : core, isWrite: holdsAll || !request.isReadOnly)
         if !monitors.isEmpty {
             showMonitors(call.command, arguments, in: call.database, from: clients.peerAddress(index))
@@ -77,7 +74,7 @@ extension CoreState {
                 judgesMemory(of: index) && !request.isReadOnly && !request.script.flags.contains(.allowOOM)
             send(request, call, to: core, of: index)
         }
-        guard goesAlone else { return .goOn }
+        guard plan.goesAlone else { return .goOn }
         _ = stopUntilAnswered(index)
         return .stopAfter
     }

@@ -15,7 +15,7 @@ extension CoreState {
         let index = socket.index
         clients.connections.makePlace(index)
         clients.connections[index] = Connection(socket: socket, id: .max, now: base.now.rawValue)
-        clients.connections[index].flags = [.scriptClient, .authenticated, .executing, .noEvict]
+        clients.connections[index].open(through: .script)
         scripting.client = index
     }
 
@@ -146,9 +146,7 @@ extension CoreState {
             }
         }
         let client = scriptClient
-        clients.connections[client].flags.remove([.readOnly, .asking])
-        clients.connections[client].database = run.request.database
-        clients.connections[client].heldLocks = holder
+        clients.connections[client].beginScript(in: run.request.database, holding: holder)
         lending.isAllowed = base.coreCount > 1 && run.request.isExclusive && run.request.mayBorrowShards
         scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
         if cluster.isOn, run.request.keyCount > 0 {

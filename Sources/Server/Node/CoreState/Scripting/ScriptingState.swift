@@ -81,10 +81,6 @@ struct RunningScript {
 }
 
 extension Connection.Flags {
-    /// Executes the commands of scripts. It has no socket.
-    static var scriptClient: Self { Self(.scriptClient) }
-    /// Has said `HELLO SCRIPTERRORS`.
-    package static var marksScriptErrors: Self { Self(.marksScriptErrors) }
     /// EXEC's array already shows that its commands ran.
     var marksScriptError: Bool { contains(.marksScriptErrors) && !contains(.executing) }
     /// No limit on output applies to it.

@@ -29,21 +29,20 @@ extension CoreState {
         {
             return progress
         }
-        if transaction.runsScripts, !staysHere, !clients.isPrimaryLink(index), !transaction.changesNode {
-            return execInPlace(index, transaction)
-        }
-        // A primary's long transaction would wait for a round trip at each command between two cores.
-        if !isDivided, clients.isPrimaryLink(index), transaction.count >= max(16, base.coreCount) {
-            return execInPlace(index, transaction)
-        }
-        if !isDivided, !staysHere, !transaction.changesNode,
-            let shards = base.shardsWorthBorrowing(for: transaction.commands.body)
-        {
+        let facts = ExecPlan.Facts(
+            isDivisible: isDivided, runsScripts: transaction.runsScripts,
+            needsChecks: staysHere || transaction.changesNode,
+            isFromPrimary: clients.isPrimaryLink(index), isLong: transaction.count >= max(16, base.coreCount))
+        switch ExecPlan.choose(facts) {
+        case .underLocks: return nil
+        case .onBorrowedShards: return execInPlace(index, transaction)
+        case .byCost:
+            guard let shards = base.shardsWorthBorrowing(for: transaction.commands.body) else { return nil }
             return execInPlace(index, transaction, on: shards)
+        case .divided:
+            execDivided(index, transaction, verdict)
+            return .goOn
         }
-        guard isDivided else { return nil }
-        execDivided(index, transaction, verdict)
-        return .goOn
     }
 
     /// Admits a transaction as a whole. Nil if it may go on.
@@ -80,7 +79,7 @@ extension CoreState {
             clients.connections[index].reply.error(Refusal.execWithoutMulti)
             return .goOn
         }
-        clients.connections[index].flags.remove(.inTransaction)
+        clients.connections[index].endQueuing()
         if transaction.hasErrors {
             forgetTransaction(index)
             clients.connections[index].reply.error(Refusal.discarded)
@@ -163,12 +162,12 @@ extension CoreState {
         let start = clients.beginReply(index)
         if step.stage.outcome != .done {
             transaction.writeAbort(to: &clients.connections[index].reply)
-            clients.detachTransaction(index)
+            clients.connections[index].detachTransaction()
             letGo(of: hold)
             showExec(index)
         } else {
             clients.connections[index].reply.array(transaction.count)
-            clients.connections[index].flags.insert(.executing)
+            clients.connections[index].beginExecuting()
         }
         endReply(index, since: start)
         clients.unblock(client)
@@ -231,10 +230,7 @@ extension CoreState {
     private mutating func endExecuting(_ index: ConnectionIndex, goesOn: Bool) -> Progress {
         showExec(index)
         if clients.connections[index].flags.contains(.staleUser) { refreshUser(index, awaitsReply: true) }
-        let ending = exchange(&clients.connections[index].afterExec, with: .stays)
-        clients.connections[index].flags.remove(.executing)
-        (clients.connections[index].transaction, clients.connections[index].heldLocks) = (nil, nil)
-        clients.connections[index].passSilence()
+        let ending = clients.connections[index].endExecuting()
         sendDeferredMessages(of: index)
         if ending == .closes {
             requestClose(clients.connections[index].socket)

@@ -44,7 +44,7 @@ extension CoreState {
         if clients.connections[index].flags.contains(.tracking) {
             beginTrackedExec(index, &transaction.commands.body)
         }
-        clients.detachTransaction(index)
+        clients.connections[index].detachTransaction()
         let sole = transaction.soleCore
         notePlace(index, sole ?? base.id, isWrite: transaction.writes)
         clients.connections[index].lastCommand = StatIndex(.exec)
@@ -59,14 +59,15 @@ extension CoreState {
         let isLocking = needsLockingWave(
             writesAcrossCores: transaction.writes && sole == nil, isBehindSteps: isBehindSteps)
         let canAbort = !transaction.watched.isEmpty || transaction.routing.check != nil
-        let goesAlone =
-            sole == nil
-            ? canAbort || transaction.commands.body.requests.byteCount > ShardOwner.waveBytesMax
-            : runsHere || base.coreCount == 1 || account != nil || !transaction.fitsBatch
-                || canAbort && isLocking
-        if goesAlone {
-            let isDirect = sole != nil && (runsHere || sole != base.id && !isBehindSteps)
-            return launchAlone(index, transaction, account, canAbort: canAbort, isDirect: isDirect)
+        let facts = DividedRoute.Facts(
+            owners: sole == nil ? .several : sole == base.id ? .thisCore : .anotherCore,
+            awaitsLocksHere: runsHere,
+            isBehindSteps: isBehindSteps, isLocking: isLocking, canAbort: canAbort,
+            fitsWave: sole == nil
+                ? transaction.commands.body.requests.byteCount <= ShardOwner.waveBytesMax
+                : base.coreCount > 1 && account == nil && transaction.fitsBatch)
+        if case let route = DividedRoute.choose(facts), route != .inWave {
+            return launchAlone(index, transaction, account, canAbort: canAbort, isDirect: route == .direct)
         }
         if isBehindSteps { followSteps(index, isLocking: isLocking) }
         if isLocking { joinLockingWave(index, transaction) }

@@ -12,7 +12,7 @@ extension CoreState {
             return clients.connections[index].reply.error(Refusal.nested)
         }
         _ = clients.transaction(of: index, &base)
-        clients.connections[index].flags.insert(.inTransaction)
+        clients.connections[index].beginQueuing()
         clients.connections[index].reply.ok()
     }
 
@@ -33,7 +33,7 @@ extension CoreState {
             own.endWatches(transaction.watched, &base)
             base.outbox.recycle(transaction.commands)
         }
-        clients.detachTransaction(index)
+        clients.connections[index].detachTransaction()
     }
 
     /// A request behind MULTI. Returns nil if it is one of those that are executed at once.
@@ -42,12 +42,12 @@ extension CoreState {
     {
         guard let command = request.command else {
             guard arguments.count > 0 else { return nil }
-            clients.connections[index].transaction?.hasErrors = true
+            clients.connections[index].failedToQueue()
             return rejectUnknown(index, arguments)
         }
         let profile = base.commands.profile(of: command)
         if let progress = refuseToQueue(index, command, profile, arguments) {
-            if case .goOn = progress { clients.connections[index].transaction?.hasErrors = true }
+            if case .goOn = progress { clients.connections[index].failedToQueue() }
             if command == .exec { forgetTransaction(index) }
             return progress
         }

@@ -2,11 +2,6 @@ import Commands
 import Hooks
 import Wire
 
-extension Connection.Flags {
-    /// Another core may not have begun a watch of it yet: later commands must not read elsewhere before it has.
-    static var awaitsWatch: Self { Self(.awaitsWatch) }
-}
-
 // WATCH, UNWATCH: states of keys as they are, compared when all keys of the transaction are held.
 extension CoreState {
     /// WATCH key ... Its reply stands behind an empty one of each other core that has a key.
@@ -42,7 +37,7 @@ extension CoreState {
             }
             watch.isAwaited = true
             base.statistics.counters.hops &+= 1
-            clients.connections[connection].flags.insert(.awaitsWatch)
+            clients.connections[connection].sentWatch()
             base.outbox.request(
                 watch, ticket: clients.connections[connection].order.await(isWanted: false),
                 isBehind: isBehind)

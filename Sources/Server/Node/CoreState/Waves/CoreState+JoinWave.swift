@@ -2,11 +2,6 @@ import Buffers
 import Commands
 import Hooks
 
-extension Connection.Flags {
-    /// It has requests for this core's shard in the turn's wave, which run at the start of the next turn. Later ones follow them there.
-    static var inWave: Self { Self(.inWave) }
-}
-
 // A wave on its origin: requests join it, and are divided among the owners of their keys.
 extension CoreState {
     /// Starts a turn's wave. The previous wave has run on this core by now, or is waiting for locks.
@@ -17,14 +12,13 @@ extension CoreState {
 
     private mutating func releaseWaveMembers() {
         while let member = ordering.waves.members.popLast() {
-            if clients.isCurrent(member) { clients.connections[member.index].flags.remove(.inWave) }
+            if clients.isCurrent(member) { clients.connections[member.index].leaveWave() }
         }
     }
 
     /// From here on the connection's requests for this core's shard travel in the wave too.
     mutating func enterWave(_ index: ConnectionIndex) {
-        guard base.tuning.followsDependencies, clients.connections[index].flags.insert(.inWave).inserted
-        else { return }
+        guard base.tuning.followsDependencies, clients.connections[index].enterWave() else { return }
         ordering.waves.members.append(clients.connections[index].socket)
     }
 
