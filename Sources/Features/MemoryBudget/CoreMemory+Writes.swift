@@ -40,7 +40,7 @@ extension CoreMemory {
     /// Whether `keepSize` has failed for a script.
     package func hasOutgrown(_ group: Int, on shard: borrowing Shard) -> Bool {
         guard let evictor = groups.evictors[group] else { return false }
-        return evictor.overgrowth(of: shard) > evictor.scale / 16
+        return evictor.hasOutgrown(16, on: shard)
     }
 
     /// For INFO health: an owner has had nothing to evict for a write.

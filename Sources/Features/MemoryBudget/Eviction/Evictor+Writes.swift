@@ -109,7 +109,14 @@ extension Evictor {
             let freed = evict(atLeast: owed, within: .max, choice, from: &shard, locks: locks, at: now)
             if !freed.isSearching || freed.keys == 0 && overgrowth(of: shard) <= scale / share { break }
         }
-        return overgrowth(of: shard) <= scale / share
+        return !hasOutgrown(share, on: shard)
+    }
+
+    /// Under a volatile policy, many cores may have no key to evict. They get that part of the limit together, and not each.
+    func hasOutgrown(_ share: Int, on shard: borrowing Shard) -> Bool {
+        let isShared = settings.policy.isVolatile && shard.evictableCount(of: scope) == 0
+        return overgrowth(of: shard)
+            > (isShared && unpaidBytes > scale / 16 + scale / share ? 0 : scale / share)
     }
 
     func overgrowth(of shard: borrowing Shard) -> Int {
