@@ -62,6 +62,8 @@ package struct CoreMemory {
     let panel: MemoryPanel
     var compaction = CompactionWork()
     package internal(set) var shardIsFullUntil: Instant?
+    /// A write has found no room since the shard was last nearly empty, so much of its free space is in gaps that new values do not fit.
+    var hasShortGaps = false
     /// When `clientBytes` was counted; nil if connections have closed since.
     private var clientsCountedAt: Instant? = Instant(nanoseconds: 0)
     /// `publishedBytes` when the peak was last updated.

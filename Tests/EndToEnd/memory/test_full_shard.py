@@ -97,3 +97,16 @@ def test_four_times_the_share_holds_any_change_of_sizes(start, seed):
             for batch in range(30):
                 writes = [("SET", f"{least}:{batch}:{n}", bytes(chance.randrange(least, 2 * least))) for n in range(MIB // least)]
                 assert set(connection.pipeline(writes)) == {b"+OK\r\n"}
+
+
+def test_refusals_end_after_the_values_have_grown(start):
+    server = start(LIMITS, cores=1)
+    names = (f"large:{number}" for number in range(10**9))
+    with server.connect() as connection:
+        for first in range(0, 16 * MIB // 200, 200):
+            connection.pipeline([("SET", number, "v" * 200) for number in range(first, first + 200)])
+
+        def takes_all():
+            return {connection.command("SET", next(names), "v" * 8000) for _ in range(1000)} == {b"+OK\r\n"}
+
+        wait_for(takes_all, "writes are still refused", seconds=60)

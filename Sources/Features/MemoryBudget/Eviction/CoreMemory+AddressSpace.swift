@@ -4,13 +4,16 @@ import Reactor
 
 // One shard can reach `shard-reserve` however much room the other cores have: if that is set low, or most keys share a hash tag.
 extension CoreMemory {
-    /// Keeps an eighth of the shard free. There is no time limit, since the work is proportional to what was written or refused.
+    /// Keeps an eighth of the shard free, or a quarter if it `hasShortGaps`. There is no time limit, since the work is proportional to what was written or refused.
     mutating func keepAddressSpace(
         of shard: inout Shard, growth: Int, locks: some KeyLocks, at now: UnixMillis
     ) {
-        let forStored = min(2 * growth, shard.usedBytes + shard.bytesAside - shard.limitBytes / 8 * 7)
+        let refused = shard.takeRefusedBytes()
+        hasShortGaps = (hasShortGaps || refused > 0) && shard.usedBytes > shard.limitBytes / 4
+        let most = shard.limitBytes / 8 * (hasShortGaps ? 6 : 7)
+        let forStored = min(2 * growth, shard.usedBytes + shard.bytesAside - most)
         // Gaps of several slabs are rare until about half of the shard is free.
-        let forRefused = min(shard.takeRefusedBytes(), shard.usedBytes - shard.limitBytes / 2)
+        let forRefused = min(refused, shard.usedBytes - shard.limitBytes / 2)
         guard case let wanted = max(forStored, forRefused), wanted > 0, settings.policy != .noEviction else {
             return
         }
