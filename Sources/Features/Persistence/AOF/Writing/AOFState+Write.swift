@@ -180,7 +180,10 @@ extension AOFState {
         let began = ring.now()
         let failure = ring.reserveNow(writer.file, writer.nextPreallocation)
         now = ring.now()
-        writer.stream.noteDuration(from: began.nanoseconds, to: now.nanoseconds)
+        // A large step can take long on a healthy disk. Nothing is preallocated on a slow one, so the records would outrun their room.
+        if writer.nextPreallocation.count <= 4 * LogRoom.blockBytes {
+            writer.stream.noteDuration(from: began.nanoseconds, to: now.nanoseconds)
+        }
         preallocationEnded(failure: failure, at: now)
     }
 
