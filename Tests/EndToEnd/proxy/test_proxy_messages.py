@@ -57,6 +57,8 @@ def test_the_first_shard_loads_and_the_next_hangs_later(cluster, seed):
         eventually(lambda: first.whole_log().count("listening on") > listened, "the node does not listen")
         eventually(lambda: first.info()["loading"] == "1", "the node does not load")
         assert str(first.ask("PUBLISH", "news", "lost")).startswith("LOADING")
+        with audience.proxy.connect() as listener:
+            assert listener.ask("SUBSCRIBE", "__keyevent@0__:expired")[2] == 1
         audience.subscribe()
         audience.publish()
         first.run("DEBUG", "POINT", "RELEASE")

@@ -260,7 +260,10 @@ extension Router {
             backend.isCoronet = error == nil
         } else if backend.key.purpose == .subscriber, backend.handshakeReplies == 1 {
             // Any other error comes from a server that does not know the question.
-            if let error, error.hasPrefix("LOADING") { return close(backend, because: error) }
+            let needsBus = backend.requests.all.contains {
+                $0.detailsIfAny?.subscription?.isNotification != true
+            }
+            if needsBus, let error, error.hasPrefix("LOADING") { return close(backend, because: error) }
         } else if backend.greeting != nil, !backend.isIdentified {
             backend.isIdentified = true
             if let answer = try? Reply(reply), map.cluster.isStranger(greeting: answer) {

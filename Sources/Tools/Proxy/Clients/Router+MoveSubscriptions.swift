@@ -12,7 +12,10 @@ final class SubscriptionMove {
     fileprivate var unconfirmed: Set<Subscription>
     fileprivate var comparedSince: Instant?
     /// The sum of the hashes of the old nodes' messages, less that of the new node's.
-    fileprivate var difference = 0
+    private var difference = 0
+    /// The hashes of each side's first message, how many messages have equalled their side's first, and how many there were.
+    private var first: (source: Int?, target: Int?)
+    private var (countOfFirst, count, countAtLastTick) = (0, 0, 0)
 
     fileprivate init(of sources: [Subscription: Backend], to target: Backend, at now: Instant) {
         (self.sources, self.target, began, unconfirmed) = (sources, target, now, Set(sources.keys))
@@ -25,8 +28,22 @@ final class SubscriptionMove {
 
     func noteMessage(_ frame: RawSpan, of subscription: Subscription, from backend: Backend) {
         guard comparedSince != nil, let source = sources[subscription] else { return }
-        if backend === source { difference &+= frame.copied().hashValue }
-        if backend === target { difference &-= frame.copied().hashValue }
+        guard backend === source || backend === target else { return }
+        let hash = frame.copied().hashValue
+        if backend === source {
+            first.source = first.source ?? hash
+        } else {
+            first.target = first.target ?? hash
+        }
+        if hash == (backend === source ? first.source : first.target) { countOfFirst += 1 }
+        difference &+= backend === source ? hash : 0 &- hash
+        count += 1
+    }
+
+    /// Once a tick. Equal messages can hide that one side is ahead, so that takes a unique first message, or a tick without any.
+    fileprivate func areAtSamePoint() -> Bool {
+        let isQuiet = exchange(&countAtLastTick, with: count) == count
+        return difference == 0 && (isQuiet || first.source == first.target && countOfFirst == 2 && count > 2)
     }
 }
 
@@ -81,7 +98,7 @@ extension Router {
         }
         if move.sources.values.contains(where: { !$0.requests.isEmpty }) {
             move.comparedSince = now
-        } else if move.difference == 0, now >= since.advanced(byMillis: Self.comparisonMillisMin) {
+        } else if move.areAtSamePoint(), now >= since.advanced(byMillis: Self.comparisonMillisMin) {
             endMove(of: client, hasArrived: true)
         }
     }
