@@ -61,9 +61,10 @@ enum ConfigRewrite {
         }
         for index in Directive.all.indices {
             let id = DirectiveID(index: index)
-            let isNews =
-                pending[id] == nil && store[id] != includes.values[id] ?? defaultText(id)
-                && !store.followsInclude(id)
+            // Giving its default has an effect.
+            let isExplicit = Directive[id].name == "cpu-pinning" && store.wasGiven("cpu-pinning")
+            let implied = includes.values[id] ?? (isExplicit ? nil : defaultText(id))
+            let isNews = pending[id] == nil && store[id] != implied && !store.followsInclude(id)
             for text in pending[id] ?? (isNews ? texts(of: id, in: store) : []) {
                 if !hasSignature {
                     lines.append(Array(signature.utf8))

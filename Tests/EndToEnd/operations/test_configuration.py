@@ -93,6 +93,17 @@ def test_rewrite_keeps_comments_and_survives_a_restart(tmp_path):
         assert connection.ask("CONFIG", "GET", "slowlog-max-len") == [b"slowlog-max-len", b"77"]
 
 
+def test_rewrite_keeps_pinning_that_was_asked_for(tmp_path):
+    _ours_only()
+    path = _file(tmp_path, "timeout 11\n")
+    server = _server_with(path)
+    line = server.arguments()
+    server.arguments = lambda: [*line, "--cpu-pinning", "yes"]
+    with server, server.connect() as connection:
+        assert connection.command("CONFIG", "REWRITE") == b"+OK\r\n"
+    assert "cpu-pinning yes" in open(path).read()
+
+
 BAD_LINES = {
     "unknown directive": ("nosuch-directive 1", "nosuch-directive"),
     "bad number": ("timeout abc", "timeout"),
