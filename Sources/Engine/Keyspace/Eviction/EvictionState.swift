@@ -52,7 +52,7 @@ struct EvictionState: ~Copyable {
     /// How many keys one pass samples, and for how many victims. Half of the pool stays for the next pass to compete with, and a small shard
     /// samples for each victim. While most keys are newcomers, `allkeys-s3fifo` needs no more samples than the other policies.
     func pass(keys: Int) -> (samples: Int, victims: Int) {
-        let each = clock == .history && history.hasMostlyNewcomers ? samples / 3 : samples
+        let each = clock == .history && history.hasMostlyNewcomers ? max(3, samples / 3) : samples
         let victims = max(1, min(EvictionPool.capacity / 2, EntrySample.capacity / each, keys / 128))
         return (each * victims, victims)
     }
