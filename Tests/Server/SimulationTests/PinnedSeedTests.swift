@@ -1,1 +1,67 @@
 import Testing
+
+/// Rare situations in which the node or the judge has been wrong. If a change takes a seed off its situation,
+/// `Tests/simulate --situations` finds another.
+@Suite struct PinnedSeedTests {
+    private func check(_ seed: UInt64, reaches situation: String, with: [Switch] = [], without: [Switch] = [])
+    {
+        var scenario = Scenario(seed: seed)
+        scenario.switches = scenario.switches.union(with).subtracting(without)
+        let (findings, situations) = Simulation.outcome(of: scenario)
+        for finding in findings { Issue.record("\(scenario)\n\(finding)") }
+        #expect(situations[situation] != nil, "the seed no longer reaches its situation")
+    }
+
+    @Test(arguments: [
+        (960_000_022, "CLIENT REPLY drops a reply with a large value"),
+        (964_001_453, "a SORT with a pattern runs at the earlier time of its step"),
+        (960_000_806, "a copy is read during its owner's turn with a write"),
+        (960_001_528, "a group gets a key to evict while it is below its limit"),
+        (960_000_151, "a group is full at EXEC"),
+        (960_000_980, "a group is full just after a RESTORE"),
+        (960_000_903, "a group's keys that could be evicted are locked"),
+        (960_001_693, "a relay on a full node must keep its keys"),
+        (960_001_586, "a request arrives while an excess is evicted"),
+        (964_000_564, "a script that computes its keys meets a full group"),
+        (960_000_308, "a shard grows while it counts the keys of its groups"),
+        (960_000_961, "a time slice ends within a wave"),
+        (964_000_624, "a waiting write searches a group for rare keys"),
+        (964_000_564, "a wave appends to compressed values on a full node"),
+        (960_000_599, "a write finds one of its keys expired"),
+        (964_000_450, "a write has waited for a lock on a full core with nothing to evict"),
+        (960_000_267, "a write is refused because no key is left to evict"),
+        (964_000_971, "a write runs on a full node ahead of a step that has been granted the shard"),
+        (960_000_455, "a write waits on its own core while keys have read copies"),
+        (960_001_378, "an expired entry is watched"),
+        (964_000_553, "an expired key is swapped in"),
+        (960_000_581, "mail has come while a large request was received"),
+        (960_000_143, "the clock is set during CLIENT PAUSE"),
+        (960_000_519, "the keys that could be evicted are locked"),
+        (964_000_382, "the last requests behind a step run in a turn without mail"),
+        (960_000_737, "a write is refused because no key is left to evict"),
+    ])
+    func withItsOwnSwitches(seed: UInt64, situation: String) { check(seed, reaches: situation) }
+
+    @Test(arguments: [
+        (961_002_124, "a command without keys finds a key expired after the clock was set"),
+        (961_000_031, "a step gets its time in a wave from before the clock was set back"),
+    ])
+    func whileTheClockIsSet(seed: UInt64, situation: String) {
+        check(
+            seed, reaches: situation, with: [.clockSteps, .wholeShards, .stalls, .deepPipelines],
+            without: [.calm, .largeLimits])
+    }
+
+    @Test func aQueuedScriptLetsOtherWritesEvict() {
+        check(
+            960_000_105,
+            reaches: "a write runs on a full node ahead of a step that has been granted the shard",
+            with: [.largeLimits, .memoryLimit], without: [.calm, .compression, .largeValues, .recounts])
+    }
+
+    @Test func aClusterThatHasJustComeUp() {
+        check(
+            280_002_179, reaches: "a request reaches its core before the news that the cluster is up",
+            without: Array(Switch.drawnLast))
+    }
+}

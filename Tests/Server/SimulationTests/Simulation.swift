@@ -263,6 +263,7 @@ final class Simulation {
             max(0, history.memory.limit - bytes), max(0, history.memory.groupLimit - bytes)
         )
         let rules = "strings s max \(groupLimit)" + (scenario[.recounts] ? " unused ~" : "")
+        history.memory.isGroupLimitReplaced = groupLimit > 0
         let group = groupLimit > 0 ? ["key-group", rules] : []
         lowering = (Request(["CONFIG", "SET", "maxmemory", "\(limit)"] + group), (limit, groupLimit))
     }

@@ -241,7 +241,9 @@ final class History {
 
     /// For a finding: what has happened to a request's keys shortly before and after it.
     func context(of request: Request) -> String {
-        Set(request.operations.flatMap(\.keys)).sorted().map { key in
+        let isForAll = request.operations.contains(where: \.template.isForWholeShards)
+        return Set(isForAll ? Array(space.keys.indices) : request.operations.flatMap(\.keys)).sorted().map {
+            key in
             let place = accesses[key].firstIndex { $0.request === request } ?? accesses[key].count
             let (before, after) = (accesses[key][..<place], accesses[key][place...])
             let writes = before.filter { $0.writes && $0.request.database == request.database }

@@ -20,6 +20,8 @@ final class MemoryRecord {
     var (evictsNothing, hasOnlyGroupLimit) = (false, false)
     /// Set under `largeLimits`. A small limit is no larger than what the requests under way may add, so its peak says nothing.
     var excessPercentMax: Int?
+    /// A new limit takes what a group holds as an older excess, to which a burst may add its part again.
+    var isGroupLimitReplaced = false
     /// Every core has many keys that the policy lets go.
     var canAlwaysEvict = false
     private static let still = Instant(nanoseconds: .max / 2)
@@ -91,8 +93,12 @@ final class MemoryRecord {
 
     func judgePeaks() throws(Finding) {
         guard let excessPercentMax else { return }
-        for (name, most, peak) in [("the node", limit, peak), ("the key group", groupLimit, groupPeak)]
-        where most > 0 && peak * 100 > most * (100 + excessPercentMax) {
+        let limits = [
+            ("the node", limit, peak, 1),
+            ("the key group", groupLimit, groupPeak, isGroupLimitReplaced ? 2 : 1),
+        ]
+        for (name, most, peak, times) in limits
+        where most > 0 && peak * 100 > most * (100 + times * excessPercentMax) {
             throw Finding(.limit, "\(name) has held \(peak) bytes under a limit of \(most)")
         }
     }

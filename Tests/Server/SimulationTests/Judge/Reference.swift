@@ -156,7 +156,9 @@ final class Reference {
         for (operation, reply) in zip(request.operations, try request.repliesByOperation()) {
             func isDue(_ expiry: Request) -> Bool {
                 guard case .removal(let key, _, _) = expiry.form else { return false }
-                return request.operations.last { $0.keys.contains(key) && $0.ranAt < expiry.ranAt }
+                return request.operations.last {
+                    ($0.keys.contains(key) || $0.writes(key)) && $0.ranAt < expiry.ranAt
+                }
                     === operation
             }
             expiries.removeAll { expiry in
