@@ -44,6 +44,24 @@ import Testing
         #expect(scores(of: pool) == [7, 3, 2])
     }
 
+    @Test func aSampleOfAnyLengthIsRankedAsASortWould() {
+        var state = EvictionState(seed: 1)
+        for count in (0...EntrySample.capacity).reversed() {
+            var scores: [UInt64] = []
+            for index in 0..<count {
+                scores.append(state.random() >> (count % 2 == 0 ? 62 : 24))
+                state.ranking.set(index, score: scores[index])
+            }
+            state.ranking.begin(count: count)
+            var order: [Int] = []
+            while let (index, score) = state.ranking.takeBest() {
+                #expect(score == scores[index])
+                order.append(index)
+            }
+            #expect(order == scores.indices.sorted { (scores[$0], $0) > (scores[$1], $1) })
+        }
+    }
+
     @Test func nothingComesOutOfAnEmptyOne() {
         var pool = EvictionPool()
         #expect(pool.bestScore == nil)

@@ -122,6 +122,8 @@ struct EvictionSimulationTests {
         let harness = try harness(.allKeysLRU, seed: 7, cores: 1)
         let peer = harness.connect(core: 0)
         #expect(write(0..<30_000, "", harness, peer).refused == 0)
+        // LRU tells keys apart by seconds.
+        harness.wait(millis: 2000)
         lower(Self.limit * 3 / 4, core: 0, harness)
         #expect(used(harness)[0] > Self.limit * 4 / 5)
         var request = ["MSET"]
