@@ -399,8 +399,9 @@ def test_only_a_large_snapshot_goes_past_the_page_cache(cores, least, expected):
         known = fill(node)
         with held(node, "snapshot-slice"):
             call(node, "BGSAVE")
-            wait_for(lambda: len(open_flags(node, "/temp-")) == cores)
-            assert [bool(flags & os.O_DIRECT) for flags in open_flags(node, "/temp-")] == [expected] * cores
+            # All cores write through one descriptor.
+            wait_for(lambda: open_flags(node, "/temp-"))
+            assert [bool(flags & os.O_DIRECT) for flags in open_flags(node, "/temp-")] == [expected]
         wait_for_save(node)
         assert os.path.getsize(node.directory / "dump.rdb") < 1_000_000, "what was made ahead is cut off"
         with Server(binary=settings.REDIS, directives={"dir": node.directory}) as redis:

@@ -54,7 +54,7 @@ def test_the_first_shard_loads_and_the_next_hangs_later(cluster, seed):
         first.directives.append(("debug-hold-load", "yes"))
         listened = first.whole_log().count("listening on")
         first.start(wait=False)
-        eventually(lambda: first.whole_log().count("listening on") > listened, "the node does not listen")
+        eventually(lambda: first.log.read_text().count("listening on") > listened, "the node does not listen")
         eventually(lambda: first.info()["loading"] == "1", "the node does not load")
         assert str(first.ask("PUBLISH", "news", "lost")).startswith("LOADING")
         with audience.proxy.connect() as listener:

@@ -36,7 +36,7 @@ struct PrimaryTests {
         }
         #expect(sent("a") == resp(["DEL", "a"]))
         #expect(sent("b") == "")
-        core.pass(millis: 1)
+        core.pass(millis: 2)
         #expect(sent("c") == resp(["DEL", "b"]) + resp(["DEL", "c"]))
         core.write("DEL", "d")
         core.command("WAIT", "1", "0")
