@@ -99,7 +99,8 @@ def test_four_times_the_share_holds_any_change_of_sizes(start, seed):
                 assert set(connection.pipeline(writes)) == {b"+OK\r\n"}
 
 
-def test_refusals_end_after_the_values_have_grown(start):
+@pytest.mark.parametrize("size", [8000, *random.Random(1).sample(range(2000, 60_000), settings.by_tier(1, 8))])
+def test_refusals_end_after_the_values_have_grown(start, size):
     server = start(LIMITS, cores=1)
     names = (f"large:{number}" for number in range(10**9))
     with server.connect() as connection:
@@ -107,6 +108,6 @@ def test_refusals_end_after_the_values_have_grown(start):
             connection.pipeline([("SET", number, "v" * 200) for number in range(first, first + 200)])
 
         def takes_all():
-            return {connection.command("SET", next(names), "v" * 8000) for _ in range(1000)} == {b"+OK\r\n"}
+            return {connection.command("SET", next(names), "v" * size) for _ in range(8 * MIB // size)} == {b"+OK\r\n"}
 
         wait_for(takes_all, "writes are still refused", seconds=60)

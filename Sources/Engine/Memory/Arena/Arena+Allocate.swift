@@ -88,16 +88,17 @@ extension Arena {
 
     /// A fresh slab, linked as the one with room.
     private mutating func openSlab(_ sizeClass: Int, heap: Int) -> UInt32? {
-        let pages = slabPages(sizeClass, heap: heap)
-        guard let index = findPages(UInt32(pages)) else { return nil }
+        let whole = UInt32(slabPages(sizeClass, heap: heap))
+        guard let index = findPages(whole) ?? takeGap(shorterThan: whole, for: sizeClass) else { return nil }
         let span = unsafe spans + Int(index)
+        let pages = unsafe Int(span.pointee.pageCount)
         unsafe span.pointee.role = .slab
         unsafe span.pointee.sizeClass = sizeClass
         unsafe span.pointee.isLeaving = false
         unsafe span.pointee.heap = UInt16(truncatingIfNeeded: heap)
         unsafe span.pointee.freeHead = 0
         unsafe span.pointee.blocksUsed = 0
-        unsafe span.pointee.blocksFresh = UInt16(slabCapacity(sizeClass, heap: heap))
+        unsafe span.pointee.blocksFresh = UInt16(span.pointee.capacity)
         unsafe lists[layout.hasHadSlabs(heap)] = 1
         let first = unsafe Int(span.pointee.firstPage)
         for page in first..<first + pages { unsafe pageMap[page] = index }
@@ -106,12 +107,19 @@ extension Arena {
         return index
     }
 
+    /// Pages for a short slab. The gaps that slabs of other sizes leave in a full arena may all be too short for a whole one.
+    private mutating func takeGap(shorterThan pages: UInt32, for sizeClass: Int) -> UInt32? {
+        let least = UInt32((BlockSize.size(ofClass: sizeClass) + Arena.pageBytes - 1) >> Arena.pageShift)
+        var count = pages
+        while count > least {
+            count = max(least, count / 2)
+            if let index = takePages(count) { return index }
+        }
+        return nil
+    }
+
     /// Shared slabs are small: most of them are the only one of their size, and partly filled.
     func slabPages(_ sizeClass: Int, heap: Int) -> Int {
         BlockSize.spanPages(ofClass: sizeClass, bytesMin: heap == sharedHeap ? 16 << 10 : 64 << 10)
-    }
-
-    func slabCapacity(_ sizeClass: Int, heap: Int) -> Int {
-        slabPages(sizeClass, heap: heap) << Arena.pageShift / BlockSize.size(ofClass: sizeClass)
     }
 }

@@ -65,7 +65,7 @@ extension Arena {
     /// A slab's used, fresh and freed blocks make up all of its blocks.
     private func checkSlab(_ index: UInt32, _ span: Span, into faults: inout [String]) {
         let sizeClass = span.sizeClass
-        let capacity = slabCapacity(sizeClass, heap: Int(span.heap))
+        let capacity = span.capacity
         let first = span.firstPage << pageGranuleShift
         var freed = 0
         var next = span.freeHead

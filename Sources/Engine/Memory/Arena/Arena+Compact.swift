@@ -54,12 +54,13 @@ extension Arena {
 
     private mutating func markLeaving(_ sizeClass: Int, heap: Int) -> Int {
         let list = layout.slabs(heap, sizeClass)
-        let capacity = slabCapacity(sizeClass, heap: heap)
+        let capacity =
+            slabPages(sizeClass, heap: heap) << Arena.pageShift / BlockSize.size(ofClass: sizeClass)
         let first = whereToBegin(list, sizeClass, heap: heap)
-        let survey = survey(from: first, capacity)
+        let survey = survey(from: first)
         surveyed[list] = survey.end == Span.none ? nil : survey.end
         // What is left of a heap's blocks of this size goes back into shared slabs.
-        if case let left = survey.slabs * capacity - survey.free, left <= capacity, survey.end == Span.none,
+        if case let left = survey.used, left <= capacity, survey.end == Span.none,
             unsafe first == lists[list] && lists[list + 1] == Span.none,
             mayShare(left, of: sizeClass, heap: heap)
         {
@@ -72,21 +73,20 @@ extension Arena {
         // All slabs of the lower grades leave, and of the grade where room runs out as many as there is room for.
         var (moving, room, grade) = (0, survey.free, 0)
         while grade < Arena.gradeMax {
-            let (slabs, used) = survey.grades[grade]
-            if moving + used > room - (slabs * capacity - used) { break }
+            let (free, used) = survey.grades[grade]
+            if moving + used > room - free { break }
             moving += used
-            room -= slabs * capacity - used
+            room -= free
             grade += 1
         }
         var index = first
         for _ in 0..<survey.slabs where index != Span.none {
             let next = unsafe spans[Int(index)].next
-            let used = unsafe Int(spans[Int(index)].blocksUsed)
-            let own = Arena.grade(used, capacity)
+            let (used, free, own) = filling(of: index)
             var leaves = own < grade
-            if own == grade, grade < Arena.gradeMax, moving + used <= room - (capacity - used) {
+            if own == grade, grade < Arena.gradeMax, moving + used <= room - free {
                 moving += used
-                room -= capacity - used
+                room -= free
                 leaves = true
             }
             if leaves { leave(index, from: list, heap: heap) }
@@ -103,8 +103,11 @@ extension Arena {
         link(index, into: layout.leaving(heap))
     }
 
-    /// How full a slab is, in 32nds.
-    private static func grade(_ used: Int, _ capacity: Int) -> Int { min(31, used * 32 / max(1, capacity)) }
+    /// A slab's used and free blocks, and how full it is in 32nds.
+    private func filling(of index: UInt32) -> (used: Int, free: Int, grade: Int) {
+        let (used, capacity) = unsafe (Int(spans[Int(index)].blocksUsed), spans[Int(index)].capacity)
+        return (used, capacity - used, min(31, used * 32 / capacity))
+    }
 
     /// The slab at which the last plan stopped, if it is still in the list; otherwise the first one.
     private func whereToBegin(_ list: Int, _ sizeClass: Int, heap: Int) -> UInt32 {
@@ -117,22 +120,21 @@ extension Arena {
         return unsafe isThere ? index : lists[list]
     }
 
-    /// The slabs with room of a class, from one on: how many, their free blocks, for each grade its slabs and their used
-    /// blocks, and the slab behind them.
-    private func survey(from first: UInt32, _ capacity: Int)
-        -> (slabs: Int, free: Int, grades: InlineArray<32, (slabs: Int, used: Int)>, end: UInt32)
+    /// The slabs with room of a class, from one on: how many, their free and used blocks in all and for each grade, and the slab
+    /// behind them.
+    private func survey(from first: UInt32)
+        -> (slabs: Int, free: Int, used: Int, grades: InlineArray<32, (free: Int, used: Int)>, end: UInt32)
     {
-        var grades = InlineArray<32, (slabs: Int, used: Int)>(repeating: (0, 0))
-        var (slabs, free) = (0, 0)
+        var grades = InlineArray<32, (free: Int, used: Int)>(repeating: (0, 0))
+        var (slabs, free, used) = (0, 0, 0)
         var index = first
         while index != Span.none && slabs < Arena.slabsPerPlan {
-            let used = unsafe Int(spans[Int(index)].blocksUsed)
-            grades[Arena.grade(used, capacity)].slabs += 1
-            grades[Arena.grade(used, capacity)].used += used
-            slabs += 1
-            free += capacity - used
+            let slab = filling(of: index)
+            grades[slab.grade].free += slab.free
+            grades[slab.grade].used += slab.used
+            (slabs, free, used) = (slabs + 1, free + slab.free, used + slab.used)
             index = unsafe spans[Int(index)].next
         }
-        return (slabs, free, grades, index)
+        return (slabs, free, used, grades, index)
     }
 }

@@ -39,6 +39,9 @@ struct Span {
         set { dirtyPages = UInt32(truncatingIfNeeded: newValue) }
     }
 
+    /// Of a slab: how many blocks it has.
+    var capacity: Int { Int(pageCount) << Arena.pageShift / BlockSize.size(ofClass: sizeClass) }
+
     /// Of a run or an orphan, which have no free blocks: how often it is pinned.
     var pins: UInt32 {
         get { freeHead }

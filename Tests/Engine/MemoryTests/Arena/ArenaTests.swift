@@ -113,6 +113,28 @@ struct ArenaTests {
         #expect(arena.checkInvariants() == [])
     }
 
+    /// Every second slab of a full arena is emptied. A block that fits those gaps is not refused, though a slab of its size is longer.
+    @Test(arguments: 1...8) func gapsBetweenSlabsTakeBlocksOfAnotherSize(seed: UInt64) {
+        var dice = Dice(seed: seed)
+        var arena = makeArena(4 << 20)
+        let (small, large) = (64 << dice.below(5), 2_000 + dice.below(28_000))
+        var handles: [Handle] = []
+        while let handle = arena.allocate(small) { handles.append(handle) }
+        let slabs = Dictionary(grouping: handles) {
+            unsafe arena.pageMap[Int($0.rawValue >> arena.pageGranuleShift)]
+        }
+        for (slab, blocks) in slabs where slab % 2 == 0 { for block in blocks { arena.free(block) } }
+        let room = arena.roomBytes
+        var held: [Held] = []
+        while let handle = arena.allocate(large) {
+            held.append(Held(handle: handle, length: large, pattern: UInt8(dice.below(256)), heap: 0))
+            held[held.count - 1].fill(arena)
+        }
+        #expect(held.count * large > room / 2, "\(large) bytes beside \(small)")
+        #expect(held.count { $0.isIntact(arena) } == held.count)
+        #expect(arena.checkInvariants() == [])
+    }
+
     @Test func freedBlocksAreUsedAgainBeforeFreshOnes() throws {
         var arena = makeArena(1 << 20)
         let first = try present(arena.allocate(40))
