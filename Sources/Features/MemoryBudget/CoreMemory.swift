@@ -64,6 +64,8 @@ package struct CoreMemory {
     package internal(set) var shardIsFullUntil: Instant?
     /// A write has found no room since the shard was last nearly empty, so much of its free space is in gaps that new values do not fit.
     var hasShortGaps = false
+    /// What `keepAddressSpace` could not evict last time, because all keys were locked.
+    var lockedOutBytes = 0
     /// When `clientBytes` was counted; nil if connections have closed since.
     private var clientsCountedAt: Instant? = Instant(nanoseconds: 0)
     /// `publishedBytes` when the peak was last updated.
@@ -136,8 +138,7 @@ package struct CoreMemory {
     /// A slice at the moment a step releases the whole shard.
     package mutating func evictBetweenSteps(on shard: inout Shard, at now: UnixMillis) {
         if settings.limit > 0 {
-            // The step may have stored something in an earlier turn, when no key could go.
-            keepAddressSpace(of: &shard, growth: Self.growthWorthNoting, locks: NoLocks(), at: now)
+            keepAddressSpace(of: &shard, growth: 0, locks: NoLocks(), at: now)
             withEvictor(of: .all) { $0.evictBetweenSteps(on: &shard, at: now) }
         }
         let end = Cycles.now() &+ Cycles.ticks(micros: EvictionWork.microsPerTurn)

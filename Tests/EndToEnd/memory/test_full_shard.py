@@ -111,3 +111,24 @@ def test_refusals_end_after_the_values_have_grown(start, size):
             return {connection.command("SET", next(names), "v" * size) for _ in range(8 * MIB // size)} == {b"+OK\r\n"}
 
         wait_for(takes_all, "writes are still refused", seconds=60)
+
+
+def test_reads_evict_nothing_from_a_shard_that_was_loaded_full(start):
+    server = start({**LIMITS, "maxmemory-policy": "noeviction"}, cores=2)
+    tag, _ = keys_on_each_core(2, 1)
+    with server.connect() as connection:
+        replies = connection.pipeline([("SET", b"{%s}%d" % (tag, number), "v" * 20_000) for number in range(1000)])
+        assert replies[-1].startswith(FULL)
+        connection.ask("SAVE")
+    server.kill()
+    server.directives.append(("maxmemory-policy", "allkeys-lru"))
+    server.start()
+    key = b"{%s}0" % tag
+    with server.connect() as connection:
+        # The turn that ends the load may evict for what it has loaded.
+        connection.ask("DBSIZE")
+        loaded = connection.ask("DBSIZE")
+        assert loaded * 20_000 > 14 * MIB
+        for words in [("GET", key), ("KEYS", "none*"), ("EVAL_RO", "return redis.call('GET', ARGV[1])", 0, key)] * 10:
+            connection.ask(*words)
+        assert connection.ask("DBSIZE") == loaded

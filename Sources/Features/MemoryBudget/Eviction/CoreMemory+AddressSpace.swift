@@ -4,20 +4,24 @@ import Reactor
 
 // One shard can reach `shard-reserve` however much room the other cores have: if that is set low, or most keys share a hash tag.
 extension CoreMemory {
-    /// Keeps an eighth of the shard free, or a quarter if it `hasShortGaps`. There is no time limit, since the work is proportional to what was written or refused.
+    /// Keeps an eighth of the shard free, or a quarter if it `hasShortGaps`. It evicts in proportion to what was written or refused, so it
+    /// needs no time limit, and data that was only loaded stays.
     mutating func keepAddressSpace(
         of shard: inout Shard, growth: Int, locks: some KeyLocks, at now: UnixMillis
     ) {
         let refused = shard.takeRefusedBytes()
         hasShortGaps = (hasShortGaps || refused > 0) && shard.usedBytes > shard.limitBytes / 4
         let most = shard.limitBytes / 8 * (hasShortGaps ? 6 : 7)
-        let forStored = min(2 * growth, shard.usedBytes + shard.bytesAside - most)
+        let owed = 2 * max(0, growth) + exchange(&lockedOutBytes, with: 0)
+        let forStored = min(owed, shard.usedBytes + shard.bytesAside - most)
         // Gaps of several slabs are rare until about half of the shard is free.
         let forRefused = min(refused, shard.usedBytes - shard.limitBytes / 2)
         guard case let wanted = max(forStored, forRefused), wanted > 0, settings.policy != .noEviction else {
             return
         }
-        _ = whole.evict(atLeast: wanted, within: .max, Evictor.Choice(), from: &shard, locks: locks, at: now)
+        let freed = whole.evict(
+            atLeast: wanted, within: .max, Evictor.Choice(), from: &shard, locks: locks, at: now)
+        if freed.isStuck { lockedOutBytes = wanted }
     }
 
     /// Once a millisecond. A shard counts as full for a minute after it has refused a write, unless it is nearly empty.
