@@ -79,3 +79,24 @@ def test_subscriptions_follow_a_hand_over(cluster):
         audience.wait_until_it_has_left(first)
         first.kill()
         audience.publish()
+
+
+def test_a_refused_login_is_not_tried_again_for_a_move(cluster):
+    nodes = first, other = cluster.start(2)
+    cluster.form(primaries=2)
+    for node in nodes:
+        node.run("ACL", "SETUSER", "old", "on", ">before", "+@all", "&*")
+    with Proxy("--cluster", other) as proxy, proxy.connect() as refused, proxy.connect() as moving:
+        refused.ask("AUTH", "old", "before")
+        assert refused.ask("SUBSCRIBE", "news")[2] == moving.ask("SUBSCRIBE", "weather")[2] == 1
+        for node in nodes:
+            node.run("ACL", "SETUSER", "old", "resetpass", ">after")
+        # The moves of the other subscriber show that the proxy has looked again.
+        for home in (other, first, other):
+            for node in (home, *nodes):
+                node.run("CLUSTER", "SETSLOT", 0, "NODE", home.id)
+            home.run("CLUSTER", "BUMPEPOCH")
+            eventually(lambda home=home: [node for node in nodes if node.run("PUBSUB", "NUMSUB", "weather")[1]] == [home], "it stays")
+        assert other.info()["acl_access_denied_auth"] == "1"
+        other.run("PUBLISH", "news", "still there")
+        assert parse(refused.read())[-1] == b"still there"

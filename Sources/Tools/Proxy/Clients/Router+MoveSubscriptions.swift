@@ -66,7 +66,7 @@ extension Router {
         let node = map.nodeIDs[map.endpoints[home]]
         let elsewhere = clients.values.filter { client in
             client.subscriptions.count > client.shardSubscriptionCount && client.pending.isEmpty
-                && client.subscriptionMove == nil
+                && client.subscriptionMove == nil && client.mayMoveSubscriptions
                 && client.ownBackends.contains { $0.key.purpose == .subscriber && $0.nodeID != node }
         }
         var room = Self.movesMax
