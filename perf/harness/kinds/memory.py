@@ -10,8 +10,8 @@ from .common import each_alone
 
 KEY_BYTES = 16
 FAR_SECONDS = 86_400
-# Longer than two rounds of a server's housekeeping: buffers that the filling needed are given back in them.
-SETTLE_SECONDS = 2.3
+# Coronet gives back the buffers of the filling, and the huge pages that it has prepared, within three ticks of a second each.
+SETTLE_SECONDS = 3.5
 
 starts_own = True
 
