@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -36,9 +37,11 @@ def test_a_lower_rate_under_the_latency_bound_is_found():
     metric = "microsPerOperationUnderBound"
     before, after = (results.read(COMPARE.parent / "charts/headline.json") for _ in range(2))
     for result, factor in ((before, 1), (after, 2)):
-        for each in result.measurements:
-            if each.scenario == "headline-latency" and (metric in each.metrics or each.cell == "50,000/s"):
-                each.metrics[metric] = (1 + each.repetition) * (factor if each.server == "coronet" else 1)
+        first = [each for each in result.measurements if (each.scenario, each.cell, each.repetition) == ("headline-latency", "50,000/s", 0)]
+        result.measurements[:] = [
+            replace(each, repetition=number, metrics={metric: (1 + number) * (factor if each.server == "coronet" else 1)})
+            for each in first for number in range(3)
+        ]
     assert verdicts(before, after, metric) == {"worse"} and verdicts(before, before, metric) == {"same"}
 
 
