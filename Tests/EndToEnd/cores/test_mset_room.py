@@ -39,7 +39,8 @@ def test_on_shards_with_holes(start):
 def test_values_of_the_same_size_replace_those_of_a_full_shard(start):
     with start(SMALL_SHARDS, cores=2).connect() as client:
         fill(client, "x" * 1000)
-        assert client.pipeline([mset({f"fill:{number}": "y" * 1000 for number in range(500)})]) == [b"+OK\r\n"]
+        for count in (500, 20_000):
+            assert client.pipeline([mset({f"fill:{number}": "y" * 1000 for number in range(count)})]) == [b"+OK\r\n"]
 
 
 def test_of_several_clients_at_once(start):

@@ -30,8 +30,10 @@ extension Shard {
         let database = index.number
         let found = locateToReplace(key, hash, in: index, at: now)
         let oldBytes = found.map { entry($0).byteCount } ?? 0
+        let keepsSize =
+            oldBytes > 0 && arena.blockBytes(for: offset + value.byteCount) == arena.blockBytes(for: oldBytes)
         arena.exceedsLimit =
-            isReplaying || hasRoomForNow(key.byteCount + value.byteCount, insteadOf: oldBytes)
+            isReplaying || keepsSize || hasRoomForNow(key.byteCount + value.byteCount, insteadOf: oldBytes)
         defer { arena.exceedsLimit = isReplaying }
         guard let old = found else {
             let new = insert(key, hash, database, value, encoding, nil, at: now)

@@ -109,6 +109,8 @@ extension Arena {
 
     /// Pages for a short slab. The gaps that slabs of other sizes leave in a full arena may all be too short for a whole one.
     private mutating func takeGap(shorterThan pages: UInt32, for sizeClass: Int) -> UInt32? {
+        // Only gaps are filled. The last pages below the limit stay free.
+        guard roomBytes >= Int(pages) << Arena.pageShift else { return nil }
         let least = UInt32((BlockSize.size(ofClass: sizeClass) + Arena.pageBytes - 1) >> Arena.pageShift)
         var count = pages
         while count > least {
