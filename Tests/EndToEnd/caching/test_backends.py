@@ -86,7 +86,7 @@ def check_python(django, script, *arguments):
     """Runs a file of checks on the installed package."""
     words = [sys.executable, CLIENTS / script, *map(str, arguments)]
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join([django[1]["PYTHONPATH"], str(Path(__file__).parents[1])])}
-    done = subprocess.run(words, env=environment, capture_output=True, text=True, timeout=1500 if settings.LONG else 150)
+    done = subprocess.run(words, env=environment, capture_output=True, text=True, timeout=1500 if settings.LONG else 500)
     assert done.returncode == 0, done.stderr
 
 

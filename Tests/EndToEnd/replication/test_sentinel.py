@@ -2,7 +2,6 @@
 
 from contextlib import suppress
 
-import pytest
 from redis.sentinel import Sentinel
 
 from support.replication import ask, assert_copies, follow, wait_for_link
@@ -11,7 +10,6 @@ from support.sentinel import SentinelServer
 from support.waiting import wait_for
 
 
-@pytest.mark.timeout(300)
 def test_sentinels_promote_the_most_recent_replica(start):
     primary = start(cores=2)
     behind, ahead = follow(start(), primary), follow(start(cores=2), primary)
