@@ -3,6 +3,8 @@
 import itertools
 import random
 
+import pytest
+
 from support.replication import follow, position
 from support.resp import encode
 from support.waiting import wait_for
@@ -41,6 +43,25 @@ def test_values_of_the_same_size_replace_those_of_a_full_shard(start):
         fill(client, "x" * 1000)
         for count in (500, 20_000):
             assert client.pipeline([mset({f"fill:{number}": "y" * 1000 for number in range(count)})]) == [b"+OK\r\n"]
+
+
+@pytest.mark.parametrize("size", [7000, 14_000])
+def test_replacing_values_and_adding_keys_in_turn_leaves_the_reserve_for_a_restart(start, size):
+    dice, node = random.Random(size), start(SMALL_SHARDS, cores=2)
+    with node.connect() as client:
+        fill(client, "x" * size)
+        keys = sorted(client.ask("KEYS", "*"))
+        for turn in range(40):
+            client.pipeline([mset(dict.fromkeys(dice.sample(keys, 100), "y" * size))])
+            client.pipeline([("SET", f"new:{turn}:{number}", "x" * size) for number in range(120)])
+        count = client.ask("DBSIZE")
+        # A thirty-second of the limit, and the blocks of one MSET.
+        assert count <= len(keys) * 33 // 32 + 120
+        client.ask("SAVE")
+    node.stop()
+    node.start()
+    with node.connect() as client:
+        assert client.ask("DBSIZE") == count
 
 
 def test_of_several_clients_at_once(start):

@@ -30,8 +30,10 @@ extension Shard {
         let database = index.number
         let found = locateToReplace(key, hash, in: index, at: now)
         let oldBytes = found.map { entry($0).byteCount } ?? 0
+        // The unused ends of its slabs get a little of the reserve. That is bounded, since other keys fill the old blocks afterwards.
         let keepsSize =
             oldBytes > 0 && arena.blockBytes(for: offset + value.byteCount) == arena.blockBytes(for: oldBytes)
+            && arena.roomBytes + entryBytesAside > -arena.limitBytes / 32
         arena.exceedsLimit =
             isReplaying || keepsSize || hasRoomForNow(key.byteCount + value.byteCount, insteadOf: oldBytes)
         defer { arena.exceedsLimit = isReplaying }
