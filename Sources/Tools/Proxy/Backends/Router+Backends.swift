@@ -162,7 +162,9 @@ extension Router {
         if let owner = backend.owner.take() {
             owner.ownBackends.removeAll { $0 === backend }
             if owner.subscriptions.values.joined().contains(where: { $0 === backend }) { close(owner) }
-            if isFinal, owner.subscriptionMove?.target === backend { owner.mayMoveSubscriptions = false }
+            if isFinal, owner.subscriptionMove?.target === backend {
+                owner.refusedMoves = (owner.refusedMoves.count + 1, now)
+            }
             if backend.servesTracking { loseTracking(over: backend, of: owner) }
         }
         let problem = "\(backend.endpoint): \(reason)"

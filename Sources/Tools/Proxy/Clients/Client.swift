@@ -93,8 +93,8 @@ final class Client: Connection {
     var subscriptions: [Subscription: [Backend]] = [:]
     var shardSubscriptionCount = 0
     var subscriptionMove: SubscriptionMove?
-    /// False once a node has refused its login for a move. Further attempts would look like password guessing.
-    var mayMoveSubscriptions = true
+    /// Each move whose login a node refuses doubles the wait for the next. Frequent attempts would look like password guessing.
+    var refusedMoves = (count: 0, last: Instant.past)
     /// Those of `subscriptions` that are not confirmed yet, and whether one of them has had a message.
     var newSubscriptions: (all: Set<Subscription>, hasMessage: Bool)?
     var ownBackends: [Backend] = []

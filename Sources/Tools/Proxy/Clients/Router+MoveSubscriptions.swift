@@ -66,7 +66,9 @@ extension Router {
         let node = map.nodeIDs[map.endpoints[home]]
         let elsewhere = clients.values.filter { client in
             client.subscriptions.count > client.shardSubscriptionCount && client.pending.isEmpty
-                && client.subscriptionMove == nil && client.mayMoveSubscriptions
+                && client.subscriptionMove == nil
+                && now
+                    >= client.refusedMoves.last.advanced(byMillis: 1000 << min(client.refusedMoves.count, 8))
                 && client.ownBackends.contains { $0.key.purpose == .subscriber && $0.nodeID != node }
         }
         var room = Self.movesMax
