@@ -16,6 +16,7 @@ from support.settings import ROOT
     (["checkout/appendonlydir/appendonly.aof.manifest"], ["--appendonly", "yes"], "checkout"),
     (["checkout/dump.rdb", "caller/dump.rdb"], [], "caller"),
     (["checkout/dump.rdb"], ["--dir", "my data"], "caller"),
+    (["checkout/dump.rdb"], ["--dir=data"], "caller"),
 ])
 def test_working_directory(tmp_path, files, arguments, directory):
     scripts = {"checkout/tuning/build": "", "checkout/tuning/setup": "", "checkout/.build/release/coronet": 'printf "%s\\n" "$PWD" "$@"'}
