@@ -30,10 +30,9 @@ def test_a_cores_memory_is_on_its_node(guest, start, wrapper):
     remote = [each for each in own if set(each["pages"]) != {str(node_of(each["core"]))}]
     cores = {kind: {each["core"] for each in resident if each["kind"] == kind} for kind in ("arena", "ring", "heap", "receive buffers")}
     assert not remote, "\n".join(map(str, remote))
-    # Debian sets transparent huge pages to `always`. No buffer here fills one, but a few get one all the same: malloc
-    # writes its header before the node can advise against that.
+    # Debian sets transparent huge pages to `always`. No buffer here is used enough to fill one.
     pages = [sum(each["pages"].values()) for each in resident if each["kind"] == "large buffer"]
-    assert sum(count >= 128 for count in pages) <= len(pages) // 8, pages
+    assert max(pages) < 128, pages
     # A core without a heap of its own shares one, and its lock, with another thread.
     assert cores["arena"] == cores["ring"] == cores["heap"] == set(range(NODES[-1].stop))
     # Only a core that got a connection has received anything.

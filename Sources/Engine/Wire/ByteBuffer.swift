@@ -57,6 +57,10 @@ import Glibc
         // by a huge page of the neighbouring buffer. Where the advice is refused there are no huge pages.
         let offset = Int(bitPattern: memory) % Int(getpagesize())
         _ = unsafe madvise(memory?.advanced(by: -offset), offset + byteCount, MADV_NOHUGEPAGE)
+        // Safe: the block holds nothing yet, and these are whole pages of it. The C library has written its header before
+        // the advice, which brings in a huge page if another core has just mapped the block beside it.
+        let pages = byteCount - byteCount % Int(getpagesize())
+        if offset == 0 { _ = unsafe madvise(memory, pages, MADV_DONTNEED) }
         unsafe base = memory
         room = Self.unmarked(capacity)
     }
