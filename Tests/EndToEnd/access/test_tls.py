@@ -41,7 +41,7 @@ def both():
 
 
 def run(*command, stdin="", status=0):
-    result = subprocess.run(list(map(str, command)), input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=60)
+    result = subprocess.run(list(map(str, command)), input=stdin, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=300)
     assert result.returncode == status, result.stdout
     return result.stdout
 

@@ -82,6 +82,8 @@ class Leases < Minitest::Test
     lines = 0
     victim = Thread.new do
       own = Thread.current
+      # A request that the node has yet to read could get its lease after the store has ended it over another connection.
+      Wire.keep_in_step
       trace = TracePoint.new(:line) do |point|
         # From another thread, the interrupt waits wherever the code defers interrupts.
         Thread.new { how == :kill ? own.kill : own.raise(Interrupt) }.join if point.path.start_with?(GEM) && (lines += 1) == number

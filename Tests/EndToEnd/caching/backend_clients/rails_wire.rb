@@ -1,5 +1,7 @@
 # frozen_string_literal: true
 
+require "io/wait"
+
 # Sees the commands where the client writes them to the socket, which is below all its retries, and can fail them there.
 module Wire
   REDIS_RB_5 = Redis::VERSION.to_i >= 5
@@ -26,7 +28,10 @@ module Wire
     Thread.current[:wire_trips] = nil
   end
 
-  def write(command) = intercept([command]) { super }
+  # From now on, this thread's writes return only when a reply has arrived. Only redis-rb 4 runs the gem's code before it reads that.
+  def self.keep_in_step = Thread.current[:wire_in_step] = !REDIS_RB_5
+
+  def write(command) = intercept([command]) { in_step { super } }
   def write_multi(commands) = intercept(commands) { super }
 
   # redis-rb 4 calls this again for each element of an array.
@@ -40,6 +45,13 @@ module Wire
   private
 
   def unanswered = @unanswered || 0
+
+  def in_step
+    return yield unless Thread.current[:wire_in_step]
+
+    unread = @sock.nread
+    yield.tap { sleep 0.0005 until @sock.nread > unread }
+  end
 
   def intercept(commands)
     tap = Thread.current[:wire_tap] unless %w[cluster command readonly].include?(commands[0][0].to_s.downcase)
