@@ -4,6 +4,7 @@ There is one exception. A cluster waits for a primary that has stopped with save
 `-rP` shows after how many seconds each shard served again.
 """
 
+import contextlib
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
@@ -105,6 +106,28 @@ def test_the_command_that_check_prints_ends_the_wait(folder, mode, state, loss, 
             shard.replica.wait_for_log("Starting a failover election")
         follow_advice(shard.voters[0], [shard.replica], "saved writes")
         shard.wait_until_it_serves()
+
+
+def awaits_a_pong(node, other):
+    [line] = [line for line in node.run("CLUSTER", "NODES").decode().splitlines() if line.startswith(other.id)]
+    return line.split()[4] != "0"
+
+
+def test_voters_that_read_an_earlier_pong_after_the_stop_still_wait_for_saved_writes(folder):
+    with ClusterShard(settings.CORONET, folder, "cut off") as shard:
+        set_timeout(shard, -1)
+        with contextlib.ExitStack() as stalled:
+            with shard.primary.frozen():
+                for voter in shard.voters:
+                    wait_for(lambda voter=voter: awaits_a_pong(voter, shard.primary), "a voter sends no PING")
+                    stalled.enter_context(voter.frozen())
+            # The PONGs wait on the voters' links, and the news of the stop on the primary's.
+            shard.primary.view()
+            shard.stop_primary("SAVE")
+        shard.lose_primary("crash")
+        for node in (*shard.voters, shard.replica):
+            wait_for_condition(node, "failover_withheld")
+        assert shard.replica.myself().primary == shard.primary.id
 
 
 @pytest.mark.long

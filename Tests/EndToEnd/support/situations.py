@@ -182,15 +182,18 @@ class Shard:
 
     # The loss and what follows
 
+    def stop_primary(self, option):
+        with contextlib.suppress(ConnectionClosed, ConnectionResetError):
+            reply = ask(self.primary, "SHUTDOWN", option)
+            raise AssertionError(f"the primary does not stop: {reply}")
+        assert self.primary.process.wait(60) == 0
+
     def lose_primary(self, loss):
         self.lost_at = time.monotonic()
         if loss == "power cut":
             self.network.unplug(self.hosts[0])
         if loss.startswith("stop"):
-            with contextlib.suppress(ConnectionClosed, ConnectionResetError):
-                reply = ask(self.primary, "SHUTDOWN", {"stop with saving": "SAVE", "stop without saving": "NOSAVE"}[loss])
-                raise AssertionError(f"the primary does not stop: {reply}")
-            assert self.primary.process.wait(60) == 0
+            self.stop_primary({"stop with saving": "SAVE", "stop without saving": "NOSAVE"}[loss])
         self.primary.kill()
         self.relay.close()
         self._detect_failures()

@@ -51,9 +51,10 @@ private final class Fixture {
     }
 
     /// Delivers a message that agrees with the machine's view, except as `edit` changes it.
-    func hear(_ kind: BusMessage.Kind, from letter: Character, _ edit: (inout BusMessage) -> Void = { _ in })
-        throws
-    {
+    func hear(
+        _ kind: BusMessage.Kind, from letter: Character, on link: LinkID? = nil,
+        _ edit: (inout BusMessage) -> Void = { _ in }
+    ) throws {
         let sender = try member(letter)
         let head = machine.primary(of: sender) ?? sender
         var message = BusMessage(
@@ -62,7 +63,7 @@ private final class Fixture {
             slots: head.slots, primaryID: sender.primaryID, body: kind == .pong ? .heartbeat(.init()) : .empty
         )
         edit(&message)
-        machine.receive(message, on: machine.accepted(peerIP: "", localIP: ""))
+        machine.receive(message, on: link ?? machine.accepted(peerIP: "", localIP: ""))
         actions += machine.takeActions()
     }
 
@@ -226,6 +227,31 @@ private final class Fixture {
             try voter.hear(.pong, from: "a") { ($0.restartFlags, $0.offset) = (.loading, second % starts) }
         }
         #expect(voter.machine.isWithheld(replica, under: head) == (starts == 1))
+    }
+
+    @Test(arguments: 1...40 as ClosedRange<UInt64>)
+    func aStopHoldsInAnyOrderOfTheTwoLinksUntilThePrimaryIsBack(seed: UInt64) throws {
+        var random = SimulatedRandom(seed: seed)
+        let voter = try Fixture("b")
+        let (machine, head, replica) = try (voter.machine, voter.member("a"), voter.member("d"))
+        let links = [machine.accepted(peerIP: "", localIP: ""), try #require(head.outbound)]
+        // Whether each message says that the primary stops. Only its own link is sure to carry that.
+        var unread = [1, 0].map {
+            Array(repeating: false, count: random.below(3))
+                + Array(repeating: true, count: $0 + random.below(2))
+        }
+        while let index = unread.indices.filter({ !unread[$0].isEmpty }).randomElement(using: &random) {
+            let stops = unread[index].removeFirst()
+            machine.now += Int64(random.below(2))
+            try voter.hear(.pong, from: "a", on: links[index]) { ($0.stopsWithData, $0.offset) = (stops, 60) }
+        }
+        #expect(machine.isWithheld(replica, under: head))
+
+        for link in links { machine.disconnected(link) }
+        voter.run(millis: 200)
+        let redialled = try #require(head.outbound)
+        try voter.hear(.pong, from: "a", on: seed % 2 == 0 ? redialled : nil)
+        #expect(!machine.isWithheld(replica, under: head))
     }
 
     @Test(arguments: [false, true])

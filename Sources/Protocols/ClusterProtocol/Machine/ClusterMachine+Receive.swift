@@ -94,7 +94,7 @@ extension ClusterMachine {
         (sender.offset, sender.canTakeOver) = (message.offset, message.canTakeOver)
         sender.cannotStand = message.cannotStand
         learnRestartState(of: sender, message)
-        learnStop(of: sender, message)
+        learnStop(of: sender, message, on: link)
         if sender.id == myself.primaryID { setDiscardsStrayKeys(message.discardsStrayKeys) }
         if message.currentEpoch > config.currentEpoch {
             config.currentEpoch = message.currentEpoch

@@ -27,7 +27,7 @@ extension ClusterMachine {
     }
 
     /// A failed primary may still be heard on links that it opens itself. What it repeats there does not prolong the wait.
-    func learnStop(of sender: Member, _ message: BusMessage) {
+    func learnStop(of sender: Member, _ message: BusMessage, on link: LinkID) {
         if message.stopsWithData {
             let known = sender.savedWrites
             if let known, sender.hasFailed, known.announcedAt != nil, message.offset <= known.offset {
@@ -38,8 +38,15 @@ extension ClusterMachine {
         } else if sender.wantsToBeReplaced || message.primaryID != nil
             || !sender.hasFailed && !message.restartFlags.contains(.recovering)
         {
-            sender.savedWrites = nil
+            if !mayPredateStop(of: sender, link) { sender.savedWrites = nil }
         }
+    }
+
+    /// The stop is announced on the primary's link, so an earlier answer on this node's link may be read after it. No later message
+    /// would correct that. A primary that has restarted speaks on new links.
+    private func mayPredateStop(of sender: Member, _ id: LinkID) -> Bool {
+        guard let link = links[id], let announcedAt = sender.savedWrites?.announcedAt else { return false }
+        return !link.isInbound && link.createdAt <= announcedAt
     }
 
     // MARK: A primary that loads
