@@ -16,6 +16,10 @@ package struct BackgroundState {
     var looked = UnixMillis(rawValue: 0)
     /// The same for `lookAround`.
     var lookedAround = UnixMillis(rawValue: 0)
+    /// The shard's used bytes when it was looked after last.
+    var usedBytesAtLook = 0
+    /// If the shard has shrunk by this much since then, the core wakes for another look.
+    static let freedBytesWorthWaking = 256 << 10
     package var clock = TurnClock()
 
     init() {}

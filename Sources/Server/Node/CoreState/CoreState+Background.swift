@@ -102,6 +102,10 @@ extension CoreState {
             let millis = UInt64(max(0, due.rawValue - base.now.rawValue))
             deadline = min(deadline, base.instant.advanced(byMillis: millis))
         }
+        // Other cores may use the freed memory at once, so its pages must not stay resident until the next tick.
+        if base.background.usedBytesAtLook &- own.shard.usedBytes >= BackgroundState.freedBytesWorthWaking {
+            deadline = min(deadline, base.instant.advanced(byMillis: 1))
+        }
         if let wakesBy = sampler.wakesBy { deadline = min(deadline, wakesBy) }
         if links.isResolving { deadline = min(deadline, base.instant.advanced(byMillis: 1)) }
         // Other cores make room for them.

@@ -5,7 +5,7 @@ import Reactor
 extension ShardOwner {
     /// A slice of expiry, and how much free memory to keep: once a millisecond, and in every turn while there is a backlog.
     mutating func lookAfterShard(_ mode: NodeMode, _ base: inout CoreBase) {
-        base.background.looked = base.now
+        (base.background.looked, base.background.usedBytesAtLook) = (base.now, shard.usedBytes)
         limitSpareMemory(mode, &base)
         if shard.isNearlyFull != isCountedAsNearlyFull {
             isCountedAsNearlyFull.toggle()
