@@ -37,7 +37,9 @@ import Testing
         func megabytes() -> UInt64 { harness.sum { UInt64($0.own.shard.committedBytes) } >> 20 }
         try #require(megabytes() >= 38)
 
-        // The clock stands still, so the owner has already looked at its shard in this millisecond.
+        // The owner looks at its shard in a new millisecond, and the memory is freed in the same one.
+        harness.wait(millis: 0)
+        #expect(harness.ask(peer, ["EXISTS", keys[0]]) == ":1\r\n")
         for request in Self.requests(freeing, of: keys) { _ = harness.ask(peer, request) }
         for _ in 0..<50 {
             harness.world.advance(byMillis: 1)
