@@ -2,26 +2,27 @@
 
 import pytest
 
+from support import peers
 from support.commands import ALL, OURS, SUBCOMMANDS
-from support.oracle import COMMAND_FACTS, RELEASE
+from support.oracle import different_facts
 from support.resp import ErrorReply
 
 
-def _entry(connection, name) -> dict:
-    """COMMAND INFO's ten fields, the unordered ones as sets."""
+def _entry(connection, name, left_out) -> dict:
+    """COMMAND INFO's ten fields, the unordered ones as sets. `left_out` has fields by command."""
     reply = connection.ask("COMMAND", "INFO", name)[0]
     assert reply is not None and len(reply) == 10, f"{name}: {reply}"
-    return _described(reply)
+    return _described(reply, left_out)
 
 
-def _described(reply) -> dict:
+def _described(reply, left_out) -> dict:
     name, arity, flags, first, last, step, categories, tips, specs, subcommands = reply
     facts = {
         "name": name, "arity": arity, "flags": set(flags), "keys": (first, last, step), "categories": set(categories),
         "tips": set(tips), "specs": [_plain(spec) for spec in specs],
-        "subcommands": {sub[0]: _described(sub) for sub in subcommands},
+        "subcommands": {sub[0]: _described(sub, left_out) for sub in subcommands},
     }
-    return {field: fact for field, fact in facts.items() if field not in COMMAND_FACTS[RELEASE].get(name.decode(), ())}
+    return {field: fact for field, fact in facts.items() if field not in left_out.get(name.decode(), ())}
 
 
 def _plain(spec):
@@ -36,11 +37,20 @@ def _plain(spec):
 @pytest.mark.parametrize("name", ALL)
 def test_info(node1, oracle, name):
     with node1.connect(protocol=3) as ours, oracle.connect(protocol=3) as theirs:
-        our_entry, their_entry = _entry(ours, name), _entry(theirs, name)
+        our_entry, their_entry = (_entry(each, name, different_facts(oracle.binary)) for each in (ours, theirs))
     wanted = {f"{name}|{sub}".lower().encode() for sub in SUBCOMMANDS.get(name, [])}
     for entry in (our_entry, their_entry):
         entry["subcommands"] = {sub: fact for sub, fact in entry["subcommands"].items() if sub in wanted}
     assert our_entry == their_entry
+
+
+def test_each_listed_difference_exists(node1, oracle):
+    if peers.version(oracle.binary) not in ((7, 0), (8, 8)):
+        pytest.skip("the differences are listed for Redis 7.0 and 8.8")
+    with node1.connect(protocol=3) as ours, oracle.connect(protocol=3) as theirs:
+        for name, fields in different_facts(oracle.binary).items():
+            our_entry, their_entry = _entry(ours, name, {}), _entry(theirs, name, {})
+            assert {field for field in fields if our_entry[field] == their_entry[field]} == set(), name
 
 
 @pytest.mark.parametrize("protocol", [2, 3])

@@ -8,10 +8,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from . import settings
+from . import peers, settings
 from .resp import ErrorReply, Incomplete, parse
-
-RELEASE = 8 if settings.ORACLE == settings.REDIS8 else 7
 
 Words = list[bytes]
 _FRACTION = re.compile(rb"-?[0-9]+(\.[0-9]+)?(e[-+][0-9]+)?")
@@ -98,20 +96,32 @@ DIFFERENCES = [
 # The fields of COMMAND INFO that differ.
 COMMAND_FACTS: dict[int, dict[str, set[str]]] = {
     7: {
-        **dict.fromkeys(["blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin", "wait"], {"flags"}),
+        **dict.fromkeys(["blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin"], {"flags"}),
         **dict.fromkeys(["zrank", "zrevrank", "command|getkeys", "command|getkeysandflags"], {"arity"}),
         **dict.fromkeys(["msetnx", "randomkey", "scan", "acl|deluser", "acl|save", "acl|setuser", "client|setname", "config|resetstat",
                          "config|rewrite", "latency|reset"], {"tips"}),
         "sinterstore": {"specs"},
+        "wait": {"flags", "categories"},
     },
-    8: {**dict.fromkeys(["subscribe", "psubscribe", "ssubscribe"], {"flags"}), "wait": {"flags", "categories"}},
+    8: dict.fromkeys(["subscribe", "psubscribe", "ssubscribe", "wait"], {"flags"}),
 }
 
 
-def agree(command: Sequence[Any], ours: bytes, theirs: bytes, release: int = RELEASE) -> bool:
-    """Whether two raw replies are equal, or differ as the table says."""
+def _release(peer: str) -> int:
+    """Which rows of the tables apply to this program."""
+    return 7 if peers.version(peer) < (7, 2) else 8
+
+
+def different_facts(peer: str) -> dict[str, set[str]]:
+    """By command, the fields of COMMAND INFO in which this program differs."""
+    return COMMAND_FACTS[_release(peer)]
+
+
+def agree(command: Sequence[Any], ours: bytes, theirs: bytes, peer: str = settings.ORACLE) -> bool:
+    """Whether two raw replies are equal, or differ as the table says of the program `peer`."""
     if ours == theirs:
         return True
+    release = _release(peer)
     words = [(word if isinstance(word, bytes) else str(word).encode()).upper() for word in command]
     try:
         values = parse(ours), parse(theirs)

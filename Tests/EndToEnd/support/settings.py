@@ -57,10 +57,11 @@ VALKEY = os.environ.get("VALKEY_SERVER") or shutil.which("valkey-server") or str
 POSTGRES18 = str((Path("/var/cache/coronet") if os.geteuid() == 0 else PEERS) / "postgresql-18/bin/postgres")
 # A folder with PostgreSQL's programs, which then take the place of Debian's.
 POSTGRES_BIN = os.environ.get("POSTGRES_BIN")
-# CORONET_PEERS=1 fails the tests that miss one of these, instead of skipping them.
+# CORONET_PEERS=1 fails the tests that miss one of these, instead of skipping them. CORONET_PEERS=0 treats all three as missing.
 NEEDS_PEERS = os.environ.get("CORONET_PEERS", "") == "1"
-# The Redis that replies are compared with: Redis 8 where it is installed, unless CORONET_ORACLE=7. See oracle.py.
-ORACLE = REDIS8 if os.environ.get("CORONET_ORACLE") != "7" and (NEEDS_PEERS or os.access(REDIS8, os.X_OK)) else REDIS
+HIDES_PEERS = os.environ.get("CORONET_PEERS", "") == "0"
+# The Redis that replies are compared with: Redis 8 where it is installed. See oracle.py.
+ORACLE = REDIS8 if NEEDS_PEERS or (not HIDES_PEERS and os.access(REDIS8, os.X_OK)) else REDIS
 
 
 def is_redis(binary: str) -> bool:
