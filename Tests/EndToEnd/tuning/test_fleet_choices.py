@@ -47,6 +47,7 @@ class Site:
         self.variables: Values = {"coronet_maxmemory": "64mb", "coronet_timeout_seconds": 60}
         self.ports = {zone: free_port() for zone in "abc"}
         self.cpus = "0"
+        self.settings: Values = {}
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
         (folder / "bin").mkdir()
         (folder / "bin/coronet").symlink_to(Path(settings.CORONET).resolve())
@@ -59,11 +60,11 @@ class Site:
         return text.replace("/etc/coronet", str(path.parent)).replace("/var/lib/coronet", str(path.parent))
 
     def state(self, zone: str, new: str = "") -> Values:
-        """The role's coronet_host, for a run that would write the configuration `new`."""
+        """The role's coronet_host, for a run that would write the configuration `new`, or else the one last rendered."""
         if zone not in self.nodes:
             return {"address": "127.0.0.1", "member": False, "node": f"127.0.0.1:{self.ports[zone]}",
                     "wanted": {"tls-ca-cert-file": "/etc/coronet/ca.crt"}}
-        surveyed = survey.node(self.nodes[zone].pid, "127.0.0.1", self.text(zone), new or self.text(zone))
+        surveyed = survey.node(self.nodes[zone].pid, "127.0.0.1", self.text(zone, "node.conf"), new or self.text(zone))
         tls = ["--tls", "--cacert", self.secrets / "ca.crt"] if self.variables.get("coronet_tls", True) else []
         answer = subprocess.check_output(["sh", ROLE / "files/as-admin", self.secrets, sys.executable, ROLE / "files/ask_node.py",
                                           "127.0.0.1", filters.coronet_port(surveyed["current"]), "--user", "admin", *tls], text=True)
@@ -71,7 +72,7 @@ class Site:
 
     def play(self, tasks: list[Values], *options: str, fails: bool = False) -> str:
         port = "tls-port" if self.variables.get("coronet_tls", True) else "port"
-        own = SMALL_NODE | {"metrics-port": 0, "cpus": self.cpus, "shutdown-on-sigterm": "nosave"}
+        own = SMALL_NODE | {"metrics-port": 0, "cpus": self.cpus, "shutdown-on-sigterm": "nosave"} | self.settings
         hosts = {zone: {"coronet_zone": zone, "coronet_settings": own | {port: number}, "coronet_host": self.state(zone)}
                  for zone, number in self.ports.items()}
         shared = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable, "coronet_address": "127.0.0.1",

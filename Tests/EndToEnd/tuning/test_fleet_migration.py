@@ -52,6 +52,9 @@ def test_hosts_take_over_from_redis_and_then_serve_memcached_clients(folder: Pat
         variables = {"coronet_maxmemory": "256mb", "coronet_settings": SMALL_NODE, "coronet_tune": False, "coronet_timeout_seconds": 300,
                      "coronet_tls": False, "coronet_default_user": "password", "coronet_default_user_rules": "~* &* +@all"}
         joining = variables | {"coronet_join": redis.nodes[0].endpoint}
+        assert "add {maxmemory-policy: noeviction} to coronet_settings" in play(fleet, joining, fails=True)[0]
+        assert [node.run("ROLE")[2] for node in redis.nodes] == [[], [], []]
+        variables["coronet_settings"] = joining["coronet_settings"] = SMALL_NODE | {"maxmemory-policy": "noeviction"}
         play(fleet, joining)
         assert [len(node.run("ROLE")[2]) for node in redis.nodes] == [2, 2, 2]
         assert "does none while Redis nodes are members" in play(fleet, joining | {"coronet_maxmemory": "200mb"}, fails=True)[0]
@@ -61,7 +64,9 @@ def test_hosts_take_over_from_redis_and_then_serve_memcached_clients(folder: Pat
             wait_for(lambda node=node: b"master_link_status:up" in node.run("INFO", "replication"), "no failover", every=0.2)
         for node in redis.nodes:
             cli("--cluster", "del-node", f"{hosts[0]}:6379", node.id)
+        assert "in its present coronet.conf" in play(fleet, variables | {"coronet_settings": SMALL_NODE}, fails=True)[0]
         play(fleet, variables)
+        assert {cli("-h", host, "CONFIG", "GET", "maxmemory-policy").split()[1] for host in hosts} == {"noeviction"}
         assert {cli("-h", host, "CONFIG", "GET", "masteruser").split()[1] for host in hosts} == {"replication"}
 
         serving = variables | {"coronet_default_user": "nopass", "coronet_memcached_port": 11211}

@@ -15,11 +15,12 @@ OVERRIDES = {
                    "aclfile": "{root}/own/users.acl", "tls-cert-file": "{root}/own/node.crt", "tls-key-file": "../own/node.key",
                    "tls-ca-cert-file": "{root}/own/ca.crt"},
     "directories": {"dir": '"{root}/other disk"', "cluster-config-file": "{root}/state/members.conf", "appendonly": True,
-                    "appenddirname": "aof", "appendfilename": "cache.aof"},
+                    "appenddirname": "aof", "appendfilename": "cache.aof", "appendfsync": "Always"},
     "ports": {"tls-port": "{next_port}", "port": "{port}", "cluster-announce-tls-port": "{next_port}", "bind": "127.0.0.1 -::1",
               "tls-auth-clients": "optional", "availability-zone": "b"},
     "a bus without TLS": {"port": "{next_port}", "tls-cluster": False, "tls-replication": False, "cluster-announce-ip": ""},
-    "an include and capitals": {"include": "{root}/own/*.extra", "Cluster-Enabled": "YES"},
+    "an include and capitals": {"include": "{root}/own/*.extra", "Cluster-Enabled": "YES", "Maxmemory-Policy": "Volatile-LRU",
+                                "save": ["10 1", "", "900 1", "60 5"], "min-slaves-to-write": 1},
 }
 MEMBER_FILES = {"dir": "{root}/new"}, {"cluster-config-file": "new.conf"}, {"DIR": "{root}/new"}
 USERS = ["admin", "replication", "reports"]
@@ -87,7 +88,7 @@ def test_members_are_recognised_whatever_the_settings(new_host, name):
 
 
 def test_the_survey_has_the_defaults_of_the_node(start):
-    set_by_tests = {"port": "6379", "cpus": ""}
+    set_by_tests = {"port": "6379", "cpus": "", "save": "3600 1 300 100 60 10000"}
     with start().connect() as connection:
         found = {name: connection.ask("CONFIG", "GET", name)[1].decode() for name in survey.DEFAULTS}
     assert found | set_by_tests == survey.DEFAULTS

@@ -36,11 +36,13 @@ DEFAULTS = {
     "cluster-config-file": "nodes.conf", "dbfilename": "dump.rdb", "appendonly": "no", "appenddirname": "appendonlydir",
     "appendfilename": "appendonly.aof", "aclfile": "", "tls-cert-file": "", "tls-key-file": "", "tls-ca-cert-file": "",
     "tls-expected-peer-name": "", "logfile": "", "unixsocket": "", "cpus": "", "cpu-pinning": "yes",
+    "maxmemory-policy": "noeviction", "appendfsync": "everysec", "save": "3600 1 300 100 60 10000", "min-replicas-to-write": "0",
 }
 #: Those that name a file, which may be relative to `dir`.
 FILES = ("cluster-config-file", "dbfilename", "aclfile", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "logfile", "unixsocket")
 #: Those whose values are words of a fixed set, in any case.
-CHOICES = ("tls-cluster", "tls-replication", "tls-auth-clients", "cluster-enabled", "appendonly", "cpu-pinning")
+CHOICES = ("tls-cluster", "tls-replication", "tls-auth-clients", "cluster-enabled", "appendonly", "cpu-pinning", "maxmemory-policy",
+           "appendfsync")
 #: Directives that have a line for each item. The first word names the item.
 LISTS = ("include", "key-group", "region-peer", "rename-command", "user", "client-output-buffer-limit")
 #: A word of a directive: in double quotes, in single quotes, or plain.
@@ -106,6 +108,7 @@ def directives(text: str) -> Iterator[tuple[str, list[str]]]:
 def settings(text: str) -> dict[str, Any]:
     """What a node would make of this configuration: DEFAULTS, with absolute paths, and its `users` and `renamed` commands."""
     found: dict[str, Any] = {**DEFAULTS, "dir": str(HOME), "users": [], "renamed": []}
+    save_points: list[str] = []
 
     def absolute(path: str) -> str:
         return os.path.normpath(Path(found["dir"], path)) if path else ""
@@ -125,6 +128,12 @@ def settings(text: str) -> dict[str, Any]:
                 found["renamed"] += [word.upper() for word in words[:1]]
             elif name == "dir":
                 found["dir"] = absolute(value)
+            elif name == "save":
+                # The lines add up, and an empty one removes those before it.
+                save_points[:] = [*save_points, value] if value else []
+                found["save"] = " ".join(save_points)
+            elif name == "min-slaves-to-write":
+                found["min-replicas-to-write"] = value
             elif name in DEFAULTS:
                 found[name] = value.lower() if name in CHOICES else value
 

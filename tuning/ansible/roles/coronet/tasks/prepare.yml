@@ -118,6 +118,9 @@
 - name: Prepare the secrets
   ansible.builtin.import_tasks: secrets.yml
 
+- name: Check that the host keeps the cluster's data
+  ansible.builtin.import_tasks: durability.yml
+
 - name: Compare the host with the inventory
   ansible.builtin.import_tasks: compare.yml
 

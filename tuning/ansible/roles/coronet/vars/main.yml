@@ -84,7 +84,8 @@ coronet_cluster_user: "{{ coronet_join_user if coronet_join else 'admin' }}"
 coronet_logs_in: "{{ coronet_cluster_user != 'default' or coronet_default_user != 'nopass' }}"
 coronet_as_cluster_user: [sh, "{{ role_path }}/files/as-admin", --user, "{{ coronet_cluster_user }}", "{{ coronet_secrets_path }}"]
 coronet_login: "{{ coronet_transport + (['--user', coronet_cluster_user] if coronet_logs_in | bool else []) }}"
-coronet_cluster: "{{ (coronet_as_cluster_user if coronet_logs_in | bool else ['env', '-u', 'REDISCLI_AUTH']) + ['coronet', 'cluster'] }}"
+coronet_with_login: "{{ coronet_as_cluster_user if coronet_logs_in | bool else ['env', '-u', 'REDISCLI_AUTH'] }}"
+coronet_cluster: "{{ coronet_with_login + ['coronet', 'cluster'] }}"
 coronet_patient_login: "{{ coronet_login + ['--timeout', coronet_timeout_seconds | string] }}"
 coronet_turns: [sh, "{{ role_path }}/files/turns"]
 
