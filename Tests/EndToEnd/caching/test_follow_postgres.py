@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from support import settings, tls
+from support import peers, settings, tls
 from support.freezing import frozen
 from support.ports import free_port
 from support.postgres import VERSIONS, Postgres
@@ -79,7 +79,8 @@ def test_toasted_values_partitions_and_a_rules_file(shop, start, tmp_path):
         CREATE TABLE "Sales".orders (id int, region text, PRIMARY KEY (id, region)) PARTITION BY LIST (region);
         CREATE TABLE east PARTITION OF "Sales".orders FOR VALUES IN ('é');
         ALTER PUBLICATION coronet ADD TABLE "Sales".orders""")
-    (tmp_path / "rules").write_text('# Pages\nkey products=page:{slug}\n\nkey "Sales".orders=order[{{{region}}}]:{id}\nkey products=all\n')
+    (tmp_path / "rules").write_text(
+        '# Pages\nkey products=page:{slug:.*}\n\nkey "Sales".orders=order[{{{region:.}}}]:{id}\nkey products=all\n')
     names = [f"page:{slug}", "page:other", "all", "order[{é}]:1", "order[{w}]:1", "order{:1"]
     with shop.follower(cache, rules=["--rules", tmp_path / "rules"]):
         for sql, expected in [
@@ -118,7 +119,7 @@ def test_the_printed_sql_sets_the_database_up_and_a_commit_must_be_visible(start
         postgres.stop()
         postgres.start()
         mistakes = [("SET (publish = 'insert')", "SET (publish ="), ("DROP TABLE products", "ADD TABLE products")]
-        if int(shop.run("SHOW server_version_num")[0][0]) >= 150000:
+        if peers.version(postgres.binary) >= (15, 0):
             mistakes += [
                 ("SET TABLE barriers, products WHERE (id > 1)", "DROP TABLE products"), ("SET TABLE barriers, products (id)", "DROP TABLE")]
         for mistake, remedy in mistakes:
@@ -171,7 +172,7 @@ def test_changes_during_its_downtime_are_replayed_and_a_lost_slot_invalidates_al
             follower.start()
             if "PUBLICATION" in sql:
                 # PostgreSQL 18 skips the changes from before a publication, where older ones fail.
-                slots = 2 if int(shop.run("SHOW server_version_num")[0][0]) >= 180000 else 3
+                slots = 2 if peers.version(shop.postgres.binary) >= (18, 0) else 3
                 wait_for(lambda n=slots: follower.log.read_text().count("creating the slot") == n, seconds=60)
                 wait_for(lambda: follower.metric("streaming"), seconds=60)
             shop.settle(lambda *command: ask(cache, *command))
@@ -330,7 +331,9 @@ def test_a_cluster_with_moving_slots(shop, cluster):
         assert follower.metric("sweeps_total") >= 2
 
 
-@pytest.mark.parametrize("rule, complaint", [("products", "TABLE=TEMPLATE"), ("products=p:{id", "brace"), ("products={id}", "every key")])
+@pytest.mark.parametrize("rule, complaint", [
+    ("products", "TABLE=TEMPLATE"), ("products=p:{id", "brace"), ("products={id}", "every key"), ("products=p:{id:}", "brace"),
+    ("products=p:{id:[0-9}", "regular expression"), ("products=p:{id:*}", "regular expression")])
 def test_bad_rules_are_refused(rule, complaint):
     line = [settings.CORONET, "follow-postgres", "--postgres", "host=/nowhere", "--cache", f"127.0.0.1:{free_port()}", "--key", rule]
     done = subprocess.run(line, capture_output=True, text=True, timeout=60)

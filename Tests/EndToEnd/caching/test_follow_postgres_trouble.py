@@ -6,6 +6,7 @@ import signal
 
 import pytest
 
+from support import peers
 from support.postgres import VERSIONS, Follower, Postgres
 from support.replication import ask
 from support.shop import RULES, SCHEMA, Shop
@@ -16,10 +17,6 @@ from support.waiting import wait_for
 def postgres(request):
     with Postgres(version=request.param) as server:
         yield server
-
-
-def is_18(postgres):
-    return int(postgres.run("SHOW server_version_num")[0][0]) >= 180000
 
 
 def table(columns, more=""):
@@ -63,7 +60,7 @@ SCHEMAS = {
 @pytest.mark.parametrize("name", SCHEMAS)
 def test_the_application_can_write_after_each_piece_of_advice(postgres, node1, name):
     schema, outcome = SCHEMAS[name]
-    if "VIRTUAL" in schema and not is_18(postgres):
+    if "VIRTUAL" in schema and peers.version(postgres.binary) < (18, 0):
         pytest.skip("virtual columns need PostgreSQL 18")
     shop = Shop(postgres, f"CREATE TABLE barriers (id int PRIMARY KEY); CREATE TABLE visits (id int); {schema}")
     follower = shop.follower(node1)
@@ -160,7 +157,9 @@ UPDATE = "UPDATE orders SET user_id = 8 WHERE id = 11"
 ])
 def test_one_table_does_not_stop_the_rest(postgres, start, trouble, change):
     shop, cache = Shop(postgres, SCHEMA + ORDERS), start()
-    with shop.follower(cache, rules=[*RULES, "--key", "orders=orders-of:{user_id}"]) as follower:
+    # A follower that starts after the renaming cannot look up the column's type.
+    rule = "orders=orders-of:{user_id:[0-9]+}" if "RENAME" in trouble else "orders=orders-of:{user_id}"
+    with shop.follower(cache, rules=[*RULES, "--key", rule]) as follower:
         shop.run(trouble)
         follower.kill()
         follower.start()
@@ -188,7 +187,7 @@ def test_a_locked_table_and_a_new_partition_while_it_runs(postgres, start):
 @pytest.mark.parametrize("encoding, byte", [("SQL_ASCII", "e9"), ("WIN1252", "81")])
 def test_a_byte_that_is_no_character(postgres, start, encoding, byte):
     shop, cache = Shop(postgres, encoding=encoding), start()
-    with shop.follower(cache, rules=[*RULES, "--key", "products=page:{slug}"]) as follower:
+    with shop.follower(cache, rules=[*RULES, "--key", "products=page:{slug:.*}"]) as follower:
         sql = f"UPDATE products SET notes = convert_from('\\x{byte}', '{encoding}'), slug = 'é' WHERE id = 1"
         assert shop.invalidated(cache, ["product:1", "product:2", "page:é"], sql, may_sweep=True) == {"product:1", "page:é"}
         assert follower.metric("unmapped_sweeps_total") == (encoding != "SQL_ASCII")
@@ -250,7 +249,7 @@ def test_postgres_shuts_down_while_the_follower_waits(start, version, how):
         with Postgres(standby_of=primary) as standby, shop.follower(cache, options=["--standby", standby.url()]) as follower:
             standby.run("SELECT pg_wal_replay_pause()")
             # PostgreSQL 13 has no such state: it pauses before the next record.
-            if int(standby.run("SHOW server_version_num")[0][0]) >= 140000:
+            if peers.version(standby.binary) >= (14, 0):
                 wait_for(lambda: standby.run("SELECT pg_get_wal_replay_pause_state()") == [["paused"]])
             shop.run("UPDATE products SET cents = 1")
             follower.wait_for_log("waiting for a standby")

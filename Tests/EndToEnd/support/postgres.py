@@ -104,6 +104,7 @@ class Postgres:
 
     def __init__(self, standby_of: "Postgres | None" = None, version: str = "debian", **settings: object) -> None:
         self.tools: Path = standby_of.tools if standby_of else programs(version)
+        self.binary = self.tools / "postgres"
         self.port, self.directory = free_port(), directories.make()
         self.data = self.directory / "data"
         if OWNER:
@@ -123,7 +124,7 @@ class Postgres:
 
     def start(self) -> "Postgres":
         with open(self.directory / "log", "ab") as log:
-            self.process = subprocess.Popen([self.tools / "postgres", "-D", "data"], user=OWNER, cwd=self.directory, stderr=log)
+            self.process = subprocess.Popen([self.binary, "-D", "data"], user=OWNER, cwd=self.directory, stderr=log)
 
         def answers() -> bool:
             assert self.process.poll() is None, (self.directory / "log").read_text()

@@ -7,6 +7,9 @@ import Wire
 final class Cache {
     private typealias Command = [[UInt8]]
 
+    /// A pattern for SCAN, and which of the keys that it finds are meant.
+    typealias KeySearch = (pattern: [UInt8], matches: (_ key: [UInt8]) -> Bool)
+
     private static let pipelineMax = 512
     /// How often a command follows a slot that is moving, 20 ms apart.
     private static let redirectsMax = 250
@@ -116,12 +119,11 @@ final class Cache {
 
     /// Invalidates everything that the rules cover.
     /// - Parameter meanwhile: runs between the pages of a scan, and may invalidate names.
-    func sweep(_ rules: some Collection<Rule>, meanwhile: () throws -> Void) throws {
-        let tagRules = rules.filter { $0.kind == .tag }
+    func sweep(tags tagRules: [Rule], keys searches: [KeySearch], meanwhile: () throws -> Void) throws {
         try invalidate(tags: tagRules.filter(\.columns.isEmpty).map(\.prefix))
         try invalidate(tagRules.filter { !$0.columns.isEmpty }.map(\.prefix), by: "TAG.INVALIDATEPREFIX")
-        let patterns = Set(rules.filter { $0.kind == .key }.map(\.pattern))
-        guard !patterns.isEmpty else { return }
+        let matchers = Dictionary(grouping: searches, by: \.pattern).mapValues { $0.map(\.matches) }
+        guard !matchers.isEmpty else { return }
         var scanned: Primaries
         // A slot that moves during the scan may take keys from an unscanned node to a scanned one.
         repeat {
@@ -129,11 +131,15 @@ final class Cache {
             for node in scanned.addresses {
                 // First, since a key that is being loaded is not there to be found.
                 try run([[Array("LEASE.VOID".utf8)]], on: node)
-                for pattern in patterns { try removeKeys(matching: pattern, on: node, meanwhile) }
+                for (pattern, some) in matchers {
+                    try removeKeys(matching: pattern, some, on: node, meanwhile)
+                }
             }
             // MIGRATE moves keys before their slot changes its owner. What the sources still had is gone by now.
             for node in scanned.addresses where try isImporting(node) {
-                for pattern in patterns { try removeKeys(matching: pattern, on: node, meanwhile) }
+                for (pattern, some) in matchers {
+                    try removeKeys(matching: pattern, some, on: node, meanwhile)
+                }
             }
             try refresh()
         } while scanned != primaries
@@ -146,7 +152,10 @@ final class Cache {
         return try ClusterNodes(parsing: text).myself.isImporting
     }
 
-    private func removeKeys(matching pattern: [UInt8], on node: NodeAddress, _ meanwhile: () throws -> Void)
+    private func removeKeys(
+        matching pattern: [UInt8], _ matchers: [([UInt8]) -> Bool], on node: NodeAddress,
+        _ meanwhile: () throws -> Void
+    )
         throws
     {
         var cursor = Array("0".utf8)
@@ -163,7 +172,13 @@ final class Cache {
             }
             try remove(
                 keys.compactMap {
-                    if case .bulk(let key) = $0, !key.starts(with: Marker.keyPrefix.utf8) { key } else { nil }
+                    if case .bulk(let key) = $0, !key.starts(with: Marker.keyPrefix.utf8),
+                        matchers.contains(where: { $0(key) })
+                    {
+                        key
+                    } else {
+                        nil
+                    }
                 })
             cursor = next
             try meanwhile()

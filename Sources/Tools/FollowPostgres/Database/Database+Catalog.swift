@@ -52,10 +52,12 @@ extension Database {
         let array = options.rules.flatMap(\.columns).map {
             "\"" + $0.flatMap { $0 == "\"" || $0 == "\\" ? ["\\", $0] : [$0] } + "\""
         }
+        let names = "{\(array.joined(separator: ","))}"
+        let types = Dictionary(grouping: try connection.query(Self.typesQuery, String(id), names)) {
+            $0["column"] ?? ""
+        }
         var tables: [UInt32: Setup.Table] = [:]
-        for row in try connection.query(
-            tablesQuery, String(id), options.publication, "{\(array.joined(separator: ","))}")
-        {
+        for row in try connection.query(tablesQuery, String(id), options.publication, names) {
             let id = row["id"].flatMap { UInt32($0) } ?? 0
             var table =
                 tables[id]
@@ -81,7 +83,10 @@ extension Database {
         return Setup.Source(
             id: id, name: row["name"] ?? "", membership: row["membership"] ?? "",
             isParent: row["parent"] == "t",
-            passesKeyOn: row["passes_key"] == "t", tables: tables.values.sorted { $0.name < $1.name })
+            passesKeyOn: row["passes_key"] == "t", tables: tables.values.sorted { $0.name < $1.name },
+            columnValues: types.mapValues {
+                KeyShapes.values(ofType: $0[0]["type"] ?? "", labels: $0.compactMap { $0["label"] })
+            })
     }
 
     private var publishedSchemas: String {
@@ -108,6 +113,18 @@ extension Database {
             (SELECT r.oid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid
              WHERE r.prrelid = c.oid AND p.pubname = $2) AS membership
         FROM pg_class c WHERE c.oid = to_regclass($1) AND c.relkind IN ('r', 'p')
+        """
+
+    /// One row for each named column, or for each label of its enum. A domain stands for its base type, and a date has a known form only in the ISO style.
+    private static let typesQuery = """
+        WITH RECURSIVE types(name, id) AS (
+            SELECT attname, atttypid FROM pg_attribute WHERE attrelid = $1 AND attname = ANY ($2::name[]) AND NOT attisdropped
+            UNION SELECT name, typbasetype FROM types JOIN pg_type ON oid = id AND typtype = 'd'
+        )
+        SELECT name AS column, enumlabel AS label,
+            CASE WHEN typnamespace = 'pg_catalog'::regnamespace AND (typname <> 'date' OR current_setting('DateStyle') LIKE 'ISO%')
+                THEN typname END AS type
+        FROM types JOIN pg_type t ON t.oid = id AND typtype <> 'd' LEFT JOIN pg_enum ON enumtypid = id ORDER BY enumlabel
         """
 
     /// One row for each table and each column that is named, generated or in a key of the table. `entries` has the ways in which

@@ -14,6 +14,8 @@ extension Setup {
             case hidesChanges
             /// Changes arrive, but do not say which names they concern.
             case hidesNames
+            /// A sweep cannot tell the keys of a rule from others. That stops a start, but not a follower that knows the earlier type.
+            case widensSweeps
         }
 
         let reason: String
@@ -32,7 +34,9 @@ extension Setup {
     func problems(for rules: [Rule]) -> [Problem] {
         var problems = serverProblems
         for (name, rules) in Dictionary(grouping: rules, by: \.table).sorted(by: { $0.key < $1.key }) {
-            for var problem in sourceProblems(name, columns: Set(rules.flatMap(\.columns))) {
+            for var problem in sourceProblems(name, columns: Set(rules.flatMap(\.columns)))
+                + rules.compactMap(ambiguity)
+            {
                 problem.tables = [name]
                 problems.append(problem)
             }
@@ -82,6 +86,19 @@ extension Setup {
     private static let indexRisk =
         "Dropping one of the index's columns drops the index, and PostgreSQL then refuses UPDATE and DELETE, so run "
         + "ALTER TABLE ... REPLICA IDENTITY DEFAULT before such a migration"
+
+    private func ambiguity(of rule: Rule) -> Problem? {
+        guard rule.kind == .key else { return nil }
+        for case .column(let name, nil) in rule.parts
+        where sources[rule.table]?.columnValues[name] == .some(nil) {
+            return Problem(
+                reason:
+                    "The type of '\(name)' does not tell which keys belong to '\(rule)', and a sweep would delete others too. Say what "
+                    + "its values look like, as in {\(name):[^:]+}, or write {\(name):.*} if every key of that form may go.",
+                effect: .widensSweeps)
+        }
+        return nil
+    }
 
     private func sourceProblems(_ name: String, columns: Set<String>) -> [Problem] {
         guard let source = sources[name] else {

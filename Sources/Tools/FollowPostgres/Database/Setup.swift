@@ -59,6 +59,8 @@ struct Setup: Equatable {
         /// It is partitioned, and new partitions get a primary key that serves as their identity.
         var passesKeyOn = false
         var tables: [Table] = []
+        /// For each of its columns that a rule names: `KeyShapes.values` of the type.
+        var columnValues: [String: String?] = [:]
     }
 
     struct Publication: Equatable {

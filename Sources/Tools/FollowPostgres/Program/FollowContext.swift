@@ -25,6 +25,7 @@ final class FollowContext: Sendable {
     let options: FollowOptions
     let log: Logger
     let makeClient: @Sendable () -> AdminClient
+    let shapes = Mutex(KeyShapes())
     private let state = Mutex(State())
 
     init(_ options: FollowOptions, log: Logger, makeClient: @escaping @Sendable () -> AdminClient) {

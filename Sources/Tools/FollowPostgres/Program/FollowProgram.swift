@@ -77,7 +77,8 @@ package enum FollowProgram {
                     setup.problems(for: context.options.rules), try database.slot() == nil
                 )
                 if problems.contains(where: {
-                    $0.effect == .stopsAll || isNew && !hasPassedChecks && !$0.isTolerated
+                    $0.effect == .stopsAll
+                        || !hasPassedChecks && (isNew && !$0.isTolerated || $0.effect == .widensSweeps)
                 }) {
                     throw SetupError(problems: problems)
                 }

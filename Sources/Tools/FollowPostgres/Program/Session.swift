@@ -30,6 +30,7 @@ final class Session {
     private var pendingSweeps: Set<Rule> = []
     private var reportedProblems: [Setup.Problem] = []
     private var reportedUnmapped: Set<Rule> = []
+    private var reportedUnswept: Set<Rule> = []
     private var gapSince: Instant?
     /// Before this position lies a character that PostgreSQL cannot convert to UTF-8.
     private var unconvertedUntil: LSN?
@@ -45,6 +46,7 @@ final class Session {
         (self.context, self.database, self.setup) = (context, database, setup)
         let (options, client) = (context.options, context.makeClient())
         context.beginSession(with: database.connection)
+        context.shapes.withLock { $0.learn(from: setup) }
         let primaries = try Primaries.find(among: seeds, client, in: &cluster)
         standbys = try options.standbys.map { try PostgresConnection($0, patienceSeconds: 5) }
         stream = try PostgresConnection(options.postgres, isReplication: true)
@@ -85,6 +87,7 @@ final class Session {
 
     private func checkSetup() throws {
         let current = try database.setup()
+        context.shapes.withLock { $0.learn(from: current) }
         let problems = current.problems(for: options.rules)
         if problems.contains(where: { $0.effect == .stopsAll }) { throw SetupError(problems: problems) }
         guard current.fingerprint(for: options.rules) == setup.fingerprint(for: options.rules) else {
@@ -98,6 +101,12 @@ final class Session {
 
     private func report(_ problems: [Setup.Problem]) {
         for problem in problems where !reportedProblems.contains(problem) {
+            guard problem.effect != .widensSweeps else {
+                log.warning(
+                    "sweeps find only the keys of a column's earlier type, and the next start will fail. \(problem.reason)"
+                )
+                continue
+            }
             let when =
                 problem.effect == .hidesChanges ? "every 5 seconds" : "at each change that it cannot map"
             let text = ([problem.reason] + problem.fixes).joined(separator: " ")
@@ -208,7 +217,23 @@ final class Session {
             log.notice(
                 "invalidating everything of: \(rules.map(\.description).sorted().joined(separator: ", "))")
         }
-        try cache.sweep(rules, meanwhile: meanwhile)
+        // A migration may have come since the last check, as when it has added a label to an enum.
+        let current = try database.setup()
+        let shapes = context.shapes.withLock { shapes in
+            shapes.learn(from: current)
+            return shapes
+        }
+        var keys: [Cache.KeySearch] = []
+        for rule in Set(rules) where rule.kind == .key {
+            if let matcher = try shapes.matcher(for: rule) {
+                keys.append((rule.pattern, matcher))
+            } else if reportedUnswept.insert(rule).inserted {
+                log.warning(
+                    "the keys of '\(rule)' are not deleted, since the type of a column is unknown; {column:regex} says what they look like"
+                )
+            }
+        }
+        try cache.sweep(tags: rules.filter { $0.kind == .tag }, keys: keys, meanwhile: meanwhile)
         context.update { $0.sweeps += 1 }
     }
 
