@@ -15,7 +15,7 @@ package final class KeyExport {
         let owners: [Int]
         /// All of them have RESTORE.PIECE.
         package let takePieces: Bool
-        /// All of them read the TTLs of hash fields from a RESTORE payload.
+        /// All of them are Coronet, and so read the TTLs of hash fields from a RESTORE payload.
         let readFieldTTLs: Bool
 
         package init(owners: [Int], takePieces: Bool, readFieldTTLs: Bool) {
@@ -25,9 +25,6 @@ package final class KeyExport {
 
     /// Sends so many commands to a primary.
     package typealias Send = (_ commands: [UInt8], _ count: Int, _ target: Int) throws -> Void
-
-    /// Gives the deadline that is sent for a key's or a field's own. Both are in milliseconds since 1970.
-    package typealias DeadlineMap = (Int64) throws -> Int64
 
     /// The commands that wait for one primary.
     private final class Outgoing {
@@ -50,7 +47,8 @@ package final class KeyExport {
 
     /// Set if a stream of writes follows, which may still prolong what has expired. Such keys and fields are then sent too.
     package var keepsExpired = false { didSet { shard.isReplaying = keepsExpired } }
-    package var mapDeadline: DeadlineMap?
+    /// Is told of each deadline of a key or a hash field.
+    package var noteDeadline: ((_ millis: Int64, _ key: RawSpan, _ field: RawSpan?) -> Void)?
 
     private let targets: Targets
     private let database: DatabaseIndex
@@ -237,7 +235,6 @@ package final class KeyExport {
                     // The key goes with the last one.
                     shard.expireFields(of: &found, atMost: .max)
                 }
-                if let mapDeadline { try mapDeadlines(of: name.bytes, hash, by: mapDeadline) }
                 try export(name.bytes, hash, to: targets.owners[slot], openKey: openKey)
             }
             if let left = shard.locate(name.bytes, hash, in: database) { shard.remove(left, in: database) }
@@ -250,35 +247,17 @@ package final class KeyExport {
         for target in outgoing.indices { try flush(target) }
     }
 
-    private func mapDeadlines(of key: RawSpan, _ hash: KeyHash, by map: DeadlineMap) throws {
-        guard let entry = shard.locate(key, hash, in: database) else { return }
-        var fields: [(name: [UInt8], deadline: Int64)] = []
-        if shard.kind(of: entry) == .hash {
-            let view = shard.view(of: entry)
-            if view.deadlineCount > 0 {
-                view.forEachDeadline(in: 0..<view.deadlineCount) { fields.append(($0.copied(), $1.rawValue)) }
-            }
-        }
-        let lacksMemory = BackupError("there is no memory to change a deadline")
-        if let expiry = shard.expiry(of: entry),
-            shard.setExpiry(of: entry, to: UnixMillis(rawValue: try map(expiry.rawValue))) == nil
-        {
-            throw lacksMemory
-        }
-        guard !fields.isEmpty else { return }
-        guard var found = shard.collection(.hash, key, hash, in: database, at: now, .alter) else {
-            throw lacksMemory
-        }
-        for (name, deadline) in fields {
-            let later = UnixMillis(rawValue: try map(deadline))
-            if shard.setDeadline(of: name.span.raw, to: later, in: &found) == .noRoom { throw lacksMemory }
-        }
-    }
-
     private func export(_ key: RawSpan, _ hash: KeyHash, to target: Int, openKey: [UInt8]?) throws {
         guard let entry = shard.find(key, hash, in: database, at: now, .peek) else {
             if senders[key.copied()] == nil, openKey != key.copied() { expiredCount += 1 }
             return
+        }
+        if let noteDeadline {
+            if let expiry = shard.expiry(of: entry) { noteDeadline(expiry.rawValue, key, nil) }
+            if shard.kind(of: entry) == .hash {
+                let view = shard.view(of: entry)
+                view.forEachDeadline(in: 0..<view.deadlineCount) { noteDeadline($1.rawValue, key, $0) }
+            }
         }
         bytesByTarget[target] += shard.bytes(of: entry)
         let begun = senders.isEmpty ? nil : senders[key.copied()]?.sender

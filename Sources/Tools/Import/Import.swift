@@ -6,7 +6,7 @@
 //       ShardScanner        SCAN and DUMP, where PSYNC is denied
 //       MemcachedCopier     `lru_crawler metadump` and `mg`
 //     TargetWriter        a copier's connections to the target
-//     ImportModeKeeper    keeps the target from expiring keys by its own clock; `PostponedDeadlines` does that where it has no import mode
+//     ImportModeKeeper    keeps the target from expiring keys by its own clock; without import mode, `ExpiringKeys` says what to check
 //
 // No write is ever sent twice. A key whose write is refused, unanswered or in any other doubt is read from the source again, and its value
 // is written. If the doubt concerns more than some keys, the shard's slots are emptied on the target and copied again.
@@ -48,12 +48,15 @@ package struct ImportOptions: Sendable {
     package var targetDatabase: Int?
     /// The command that imports in the other direction.
     package var wayBack: String?
-    /// The command that sets postponed deadlines right.
-    package var restoreCommand = ""
+    /// The target may evict keys that the source would keep.
+    package var allowsEviction = false
     package var ttlSecondsMax: Int?
     /// 0 for no limit.
     package var bytesPerSecond = 0
     package var timeoutSeconds = 300
+
+    /// Without `ttlSecondsMax`, the TTL of a key that has none in memcached. They differ, so that the database does not reload all at once.
+    static let defaultTTLSeconds = 1800...3600
 
     var filledDatabase: Int { targetDatabase ?? 0 }
 

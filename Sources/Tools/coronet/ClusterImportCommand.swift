@@ -141,13 +141,19 @@ struct ClusterImportCommand: ParsableCommand {
     @Flag(help: "Delete the target's keys first.")
     var replace = false
 
+    @Flag(help: "Succeed although the target evicts keys that the source would keep.")
+    var allowEviction = false
+
     @Option(help: "Copy this database of the source, and leave out the others.")
     var database: Int?
 
     @Option(help: ArgumentHelp("Fill this database of the target. (default: 0)", valueName: "database"))
     var targetDatabase: Int?
 
-    @Option(help: ArgumentHelp("From memcached: let no copied key live longer.", valueName: "seconds"))
+    @Option(
+        help: ArgumentHelp(
+            "From memcached: let no copied key live longer. (default: 30 to 60 minutes for keys without a TTL)",
+            valueName: "seconds"))
     var maxTtl: Int?
 
     @Option(
@@ -201,8 +207,6 @@ struct ClusterImportCommand: ParsableCommand {
         _ = ProcessReport.raiseDescriptorLimit(to: 65536)
         let (showProgress, json) = (Terminal.progressPrinter(redraws: !json), json)
         func report(_ event: ImportEvent) {
-            if event.name == "postponing" { ImportInterrupts.notePostponing() }
-            if event.name == "restoring" { ImportInterrupts.ignoreAll() }
             showProgress(json ? event.json.encoded : event.text, event.name != "progress")
         }
         var advice = ""
@@ -259,13 +263,6 @@ struct ClusterImportCommand: ParsableCommand {
         return words.shellCommand
     }
 
-    private var restoreCommand: String {
-        var words = ["coronet", "cluster", "restore-ttls", "\(target)"] + common.login.sharedOptions
-        if common.login.tls.verifyHost { words.append("--verify-host") }
-        if common.login.password != nil { words += ["--password", "PASSWORD"] }
-        return (words + (targetDatabase.map { ["--database", "\($0)"] } ?? [])).shellCommand
-    }
-
     private func fail(_ text: String) -> Never {
         if json { Terminal.say(JSON.members([("event", .text("error")), ("message", .text(text))]).encoded) }
         Terminal.fail(text)
@@ -279,7 +276,7 @@ struct ClusterImportCommand: ParsableCommand {
                 target, user: login.user, password: login.effectivePassword, tls: login.tls.source))
         (options.isFromMemcached, options.follows, options.replaces) = (from[0].isMemcached, follow, replace)
         (options.database, options.targetDatabase, options.ttlSecondsMax) = (database, targetDatabase, maxTtl)
-        options.restoreCommand = restoreCommand
+        options.allowsEviction = allowEviction
         if !from[0].isMemcached { options.wayBack = wayBack(to: from[0]) }
         (options.bytesPerSecond, options.timeoutSeconds) = (Int((rate ?? 0) * 1_048_576), common.timeout)
         return options

@@ -97,13 +97,17 @@ struct ClusterRestoreCommand: ParsableCommand {
     @Flag(help: "Delete all keys of the cluster first, and overwrite function libraries.")
     var replace = false
 
+    @Flag(help: "Succeed although the cluster evicts some of the keys.")
+    var allowEviction = false
+
     @OptionGroup var options: ClusterPlanOptions
 
     func run() {
         let progress = Terminal.progressPrinter()
         let plan = ClusterCommand.perform {
             try ClusterRestore(
-                from: dir, to: node, replacing: replace, client: options.login.client, progress: progress)
+                from: dir, to: node, replacing: replace, allowingEviction: allowEviction,
+                client: options.login.client, progress: progress)
         }
         guard options.confirm(plan.lines) else { return }
         let advice = "The cluster may hold a part of the backup. Run the command again with --replace."

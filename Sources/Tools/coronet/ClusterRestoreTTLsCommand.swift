@@ -5,9 +5,10 @@ import Wire
 
 struct ClusterRestoreTTLsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "restore-ttls", abstract: "Let the keys of an import that was killed expire again.",
+        commandName: "restore-ttls",
+        abstract: "Repair TTLs that an import by version 0.8.0 or earlier has left.",
         discussion: """
-            An import may postpone the target's TTLs until it ends. This command sets them right, and can be repeated. \
+            Those versions postponed the target's TTLs until the import ended, also in its snapshots. This command sets them right, and can be repeated. \
             Do not run it while the import still runs. Only SIGKILL and --timeout stop it.
             """)
 

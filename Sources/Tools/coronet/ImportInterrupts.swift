@@ -1,7 +1,7 @@
 import Glibc
 import Synchronization
 
-/// What signals mean while an import runs. It must not just end, because it may have postponed the target's deadlines.
+/// What signals mean while an import runs. It should not just end, because it has to end the target's import mode.
 struct ImportInterrupts {
     struct Abort: Error, CustomStringConvertible {
         let signal: Int32
@@ -13,7 +13,6 @@ struct ImportInterrupts {
 
     private static let count = Atomic(0)
     private static let last = Atomic<Int32>(0)
-    private static let hasPostponed = Atomic(false)
     /// The other signals that people and programs send, and that would end the process.
     private static let rareSignals = [SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM]
 
@@ -28,17 +27,13 @@ struct ImportInterrupts {
         for number in signals {
             signal(number) { number in
                 Self.last.store(number, ordering: .relaxed)
-                // The third does not wait for a server that is slow to answer, unless keys would then never expire.
-                guard Self.count.add(1, ordering: .releasing).newValue >= 3,
-                    !Self.hasPostponed.load(ordering: .relaxed)
-                else { return }
+                // The third does not wait for a server that is slow to answer.
+                guard Self.count.add(1, ordering: .releasing).newValue >= 3 else { return }
                 signal(number, SIG_DFL)
                 raise(number)
             }
         }
     }
-
-    static func notePostponing() { hasPostponed.store(true, ordering: .relaxed) }
 
     /// While deadlines are set right.
     static func ignoreAll() {

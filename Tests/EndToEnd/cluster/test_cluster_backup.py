@@ -6,9 +6,10 @@ import itertools
 import shutil
 import signal
 import subprocess
+from pathlib import Path
 
 import pytest
-from support import settings
+from support import peers, settings
 from support.awkward import Awkward
 from support.cluster import Cluster, admin, admin_running, eventually
 from support.digest import NOT_IN_REDIS, assert_same, digest
@@ -72,7 +73,6 @@ def test_everything_reaches_a_cluster_of_another_size(folder, data):
         for file in backup.glob("*.rdb"):
             assert hashlib.sha256(file.read_bytes()).hexdigest() in (backup / "manifest").read_text()
             assert file.stat().st_mode & 0o077 == 0
-            subprocess.run(["redis-check-rdb", file], check=True, stdout=subprocess.DEVNULL, timeout=120)
         assert "holds a backup already" in admin("backup", old.endpoints[0], backup, status=1)
 
         expected = digest(*old.nodes[:2])
@@ -80,6 +80,8 @@ def test_everything_reaches_a_cluster_of_another_size(folder, data):
         assert_same(expected, digest(*new.nodes[:3]))
         assert new.nodes[3].run("DBSIZE") == new.nodes[0].run("DBSIZE")
         assert all(node.run("FUNCTION", "LIST") for node in new.nodes)
+    for file in backup.glob("*.rdb"):
+        subprocess.run([Path(peers.redis8()).with_name("redis-check-rdb"), file], check=True, stdout=subprocess.DEVNULL, timeout=120)
 
 
 @pytest.mark.long

@@ -115,7 +115,6 @@ def test_the_target_leaves_import_mode_when_another_application_begins_to_use_it
         run(target, "SELECT 1", "SET neighbour 1")
         wait_for(lambda: "Copying again" in tool.output and not is_in_import_mode(target), "the target stays in import mode")
         tool.finish()
-    assert tool.events("postponing")
     assert run(target, "PEXPIRETIME session") == [DEADLINE] and keys(target, 1) == [b"neighbour"]
 
 
@@ -130,7 +129,8 @@ def test_imports_into_two_databases_end_one_after_the_other(start):
         run(source, f"SET page 1 PXAT {DEADLINE}", "SELECT 1", f"SET session 1 PXAT {DEADLINE}")
         second.wait_until(lambda: keys(target, 1))
         first.finish()
-        assert run(target, "SELECT 1", "PEXPIRETIME session")[1] > DEADLINE
+        run(source, "SELECT 1", "INCR session")
+        second.wait_until(lambda: run(target, "SELECT 1", "GET session")[1] == b"2")
         second.finish()
     assert "Copying again" not in first.output + second.output
     assert run(target, "PEXPIRETIME page", "SELECT 1", "PEXPIRETIME session") == [DEADLINE, b"OK", DEADLINE]

@@ -73,7 +73,7 @@ def evicted_keys(side):
     return sum(int(server.info("stats")["evicted_keys"]) for server in side.primaries)
 
 
-def import_under_events(source_kind, target_kind, seed):
+def import_under_events(source_kind, target_kind, seed, *options):
     chance = random.Random(f"{source_kind} {target_kind} {seed}")
     source, target = (
         chance.choice((Standalone, Standalone, Sharded))(BINARIES[kind](), chance.choice((1, 2)), directives)
@@ -92,7 +92,8 @@ def import_under_events(source_kind, target_kind, seed):
         with contextlib.ExitStack() as stack:
             with Traffic(source, target, versions, seed) as traffic:
                 traffic.go_on(100)
-                tool = stack.enter_context(following(target.primary, source.primary, "--rate", MEGABYTES_PER_SECOND, "--timeout", 40))
+                tool = stack.enter_context(
+                    following(target.primary, source.primary, "--rate", MEGABYTES_PER_SECOND, "--timeout", 40, *options))
                 tool.wait_until(lambda: tool.events("progress"))
                 for number, (name, event) in enumerate(events):
                     if number == events_during_copy:
@@ -118,6 +119,12 @@ def import_under_events(source_kind, target_kind, seed):
     ("redis8", "coronet", 2), ("valkey", "coronet", 9), ("coronet", "redis8", 3), ("coronet", "valkey", 10)])
 def test_the_copy_is_equal(source, target, seed):
     import_under_events(source, target, seed)
+
+
+@pytest.mark.parametrize("seed", [2, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 3, 4))])
+def test_the_copy_is_equal_outside_import_mode(seed):
+    """A single node is not put into that mode if a database is named."""
+    import_under_events("redis8", "coronet", seed, "--database", 0)
 
 
 @pytest.mark.parametrize("shape", [Standalone, Sharded])

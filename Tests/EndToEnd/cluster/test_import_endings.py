@@ -1,4 +1,4 @@
-"""Postponed deadlines are set right however an import ends: by the import itself, or by `coronet cluster restore-ttls`."""
+"""The target has the true deadlines however an import ends. `coronet cluster restore-ttls` repairs those that 0.8.0 has postponed."""
 
 import contextlib
 import json
@@ -9,7 +9,7 @@ import pytest
 from support import peers
 from support.cluster import admin, admin_running
 from support.freezing import frozen
-from support.importing import AT_ONCE, BINARIES, DELAY_MILLIS, advised, endpoint, following, run
+from support.importing import AT_ONCE, BINARIES, DELAY_MILLIS, endpoint, following, run
 from support.waiting import wait_for
 
 DEADLINE = 4_000_000_000_000
@@ -45,13 +45,13 @@ def signal_during_the_paused_write(process, target):
     run(target, "CLIENT UNPAUSE")
 
 
-def test_no_signal_stops_an_import_that_is_setting_the_deadlines_right(source, target):
+def test_a_third_signal_ends_an_import_whose_target_does_not_answer(source, target):
     with following(target, source) as tool:
         tool.wait_until_caught_up()
-        run(target, "CLIENT PAUSE 600000 WRITE")
-        tool.process.send_signal(signal.SIGINT)
-        signal_during_the_paused_write(tool.process, target)
-        tool.process.wait(120)
+        with frozen(target):
+            run(source, "INCR key")
+            wait_for(lambda: tool.process.send_signal(signal.SIGINT) or tool.process.poll() is not None, "it does not end", seconds=60)
+        tool.end(-signal.SIGINT)
     assert_deadlines(target, DEADLINE)
 
 
@@ -77,33 +77,14 @@ def test_an_import_without_a_source_does_not_wait_for_its_timeout_to_finish(sour
     assert_deadlines(target, DEADLINE)
 
 
-def test_the_command_that_a_killed_import_has_printed_needs_only_the_target(source, target):
+def test_the_command_repairs_one_database_and_can_be_repeated(target):
     run(target, "ACL SETUSER mover on >secret ~* &* +@all")
-    write(target, POSTPONED)
-    with following(target, source, "--target-database", 3, "--user", "mover", "--password", "secret") as tool:
-        tool.wait_until_caught_up()
-        tool.process.kill()
-        tool.end(-signal.SIGKILL)
-    source.stop()
-    [notice] = tool.events("postponing")
-    assert notice["message"].endswith(notice["command"]) and "secret" not in tool.output
-    assert_deadlines(target, POSTPONED, database=3)
+    for database in (0, 3):
+        write(target, POSTPONED, database)
     for _ in range(2):
-        admin(*advised(notice["command"].replace("PASSWORD", "secret")))
+        admin("restore-ttls", endpoint(target), "--database", 3, "--user", "mover", "--password", "secret")
         assert_deadlines(target, DEADLINE, database=3)
     assert_deadlines(target, POSTPONED)
-
-
-def test_an_import_that_cannot_set_the_deadlines_right_ends_with_the_command(source, target):
-    with following(target, source) as tool:
-        tool.wait_until_caught_up()
-        run(target, "ACL SETUSER default -pexpireat")
-        tool.process.terminate()
-        tool.end(1)
-    run(target, "ACL SETUSER default +pexpireat")
-    assert advised(tool.last_message), tool.output
-    admin(*advised(tool.last_message))
-    assert_deadlines(target, DEADLINE)
 
 
 @pytest.mark.parametrize("kind", ["redis8", "valkey", "coronet"])

@@ -41,13 +41,13 @@ def refusals(target):
 def test_a_key_that_is_refused_by_chance_is_written_again(start, stage, policy):
     source, target = start(AT_ONCE), sparse_target(start, policy, 4096)
     if stage == "stream":
-        with following(target, source) as tool:
+        with following(target, source, "--allow-eviction") as tool:
             tool.wait_until_caught_up()
             run(source, *pages(400), *(f"APPEND page{number} y" for number in range(400)))
             assert tool.finish()["evicted"] > 0
     else:
         run(source, *pages(400), *(["ACL SETUSER default -psync -sync"] if stage == "scan" else []))
-        assert "Imported 400 keys" in run_import(target, source)
+        assert "Imported 400 keys" in run_import(target, source, "--allow-eviction")
     assert refusals(target), "Redis has refused nothing"
     run(target, "CONFIG SET maxmemory 0")
     kept, whole = digest(target), digest(source)
@@ -58,7 +58,7 @@ def test_a_key_that_is_refused_by_chance_is_written_again(start, stage, policy):
 def test_a_function_library_that_is_refused_by_chance_is_loaded_again(start):
     source, target = start(AT_ONCE), sparse_target(start, "allkeys-lru", 32768)
     run(source, *(f"SET key{number} 1" for number in range(100)))
-    with following(target, source) as tool, Client(source) as client:
+    with following(target, source, "--allow-eviction") as tool, Client(source) as client:
         tool.wait_until_caught_up()
         run(target, "CONFIG SET maxmemory 1")
         client.run("FUNCTION", "LOAD", LIBRARY)

@@ -1,4 +1,4 @@
-"""Signals, the loss of the source and a full target strike an import in any phase. The operator then does only what the output says.
+"""Signals, the loss of the source and a full target strike an import in any phase. The operator repairs nothing.
 
 Afterwards the keys on the target must have their true deadlines, and all servers their settings. That holds for every instant, so it
 does not matter if the import has moved on to the next phase. A seed fixes the shapes, the phase and the faults, but not their timing.
@@ -12,18 +12,17 @@ import signal
 import pytest
 
 from support import settings
-from support.cluster import admin
 from support.freezing import frozen
 from support.import_sides import TAGS, Sharded, Standalone
 from support.import_traffic import Traffic
-from support.importing import BINARIES, DELAY_MILLIS, advised, calls, following, is_in_import_mode, run
+from support.importing import BINARIES, DELAY_MILLIS, following, is_in_import_mode, run
 from support.routing import Client, Router
 from support.waiting import wait_for
 
 PAIRS = [("redis8", "coronet"), ("valkey", "coronet"), ("coronet", "redis8"), ("coronet", "valkey")]
-PHASES = ["plan", "copy", "follow", "finish", "restore", "verify"]
+PHASES = ["plan", "copy", "follow", "finish", "quiet", "verify"]
 FAULTS = ["SIGINT", "SIGINT", "SIGHUP", "SIGKILL", "dead source", "frozen source", "full target", "evicting target"]
-# Enough for several pages of a scan. At 2 MB/s the copy takes a second.
+# At 2 MB/s the copy takes a second.
 SESSIONS, SESSION_BYTES = 4000, 500
 DEADLINE = 4_000_000_000_000
 
@@ -90,13 +89,11 @@ class Trial:
         self.tool.wait_until_caught_up()
         traffic.go_on(chance.randint(1, 100))
         yield "follow"
-        pages = calls(node, "scan") + chance.randint(1, 2)
         self.strike("SIGINT")
         self.wait_until(lambda: self.tool.events("finishing"))
         yield "finish"
         traffic.stop.set()
-        self.wait_until(lambda: calls(node, "scan") >= pages)
-        yield "restore"
+        yield "quiet"
         self.wait_until(lambda: self.tool.events("done"))
         yield "verify"
 
@@ -123,22 +120,19 @@ class Trial:
             self.strike("SIGINT")
         return self.tool.process.poll() is not None
 
-    def end_as_the_output_says(self):
+    def end(self):
         if not self.is_asked_to_end:
             self.strike("SIGINT")
         if self.is_source_frozen:
             wait_for(self.has_ended_without_verifying, "the import waits for its source", seconds=90)
         status = self.tool.process.wait(90)
         self.tool.reader.join()
-        # The first notice is for an import that is killed. Any other must say it again.
-        if command := advised(self.tool.output if status == -signal.SIGKILL else self.tool.last_message):
-            admin(*command)
         return status
 
 
 def interrupt(kinds, phase, faults, chance, shapes=(Standalone,)):
     source, target = (chance.choice(shapes)(BINARIES[kind](), chance.choice((1, 2)), {}) for kind in kinds)
-    # With this option, a single Coronet node gets postponed deadlines too.
+    # With this option, a single Coronet node is not put into import mode either.
     options = chance.choice([(), ("--database", 0)])
     print(f"{type(source).__name__} to {type(target).__name__} {options}: {faults} in the phase {phase}")
     with source, target:
@@ -148,14 +142,14 @@ def interrupt(kinds, phase, faults, chance, shapes=(Standalone,)):
               following(target.primary, source.primary, "--rate", 2, "--timeout", 3600, "--verify", "all", *options) as tool):
             trial = Trial(tool, source, target, losses)
             assert phase in trial.phases(traffic, chance)
-            assert tool.process.poll() is None or phase in ("finish", "restore", "verify"), tool.output
+            assert tool.process.poll() is None or phase in ("finish", "quiet", "verify"), tool.output
             with frozen(tool):
                 during = configuration(source) | configuration(target)
                 trial.strike(faults[0])
             for fault in faults[1:]:
                 trial.strike(fault)
             traffic.stop.set()
-            status = trial.end_as_the_output_says()
+            status = trial.end()
         if "dead source" in faults:
             for server in source.members:
                 server.start()
@@ -168,12 +162,13 @@ def interrupt(kinds, phase, faults, chance, shapes=(Standalone,)):
         changed = (during | configuration(source) | configuration(target)) - before
         assert not changed
         assert status in (0, 1, -signal.SIGINT, -signal.SIGHUP, -signal.SIGKILL)
-        if status == 0 and "evicting target" not in faults:
+        # A target that gets its limit once the import is done may still evict.
+        if status == 0 and ("evicting target" not in faults or phase not in ("finish", "quiet", "verify")):
             assert sum(b"session:" in key for key in found) == SESSIONS
 
 
 @pytest.mark.parametrize(("target", "phase", "faults"), [
-    ("redis8", "restore", ["dead source", "SIGKILL"]),
+    ("redis8", "quiet", ["dead source", "SIGKILL"]),
     pytest.param("redis8", "finish", ["dead source"], marks=pytest.mark.long),
     pytest.param("redis8", "verify", ["frozen source"], marks=pytest.mark.long),
     pytest.param("redis8", "follow", ["full target", "SIGHUP"], marks=pytest.mark.long),

@@ -1,9 +1,11 @@
 """`coronet cluster import` from memcached."""
 
+import time
+
 import pytest
 
 from support.cluster import admin, admin_running
-from support.importing import endpoint
+from support.importing import endpoint, event
 from support.memcached import Reference, say, with_port
 from support.routing import Client
 from support.waiting import wait_for
@@ -47,7 +49,7 @@ def test_keys_flags_and_ttls_arrive_and_nothing_is_overwritten(start, sources):
     for line in ("get 50%/a+b é empty large", "get page:0:1999"):
         assert say(target, line) == say(sources[0], line)
     assert say(target, "mg YSBiAA== b v", "mg newer v") == ["VA 1", "x", "VA 5", "fresh"]
-    assert 4800 < ttl(target, "é") <= 5001 and YEAR - 200 < ttl(target, "lasting") <= YEAR + 2 and ttl(target, "empty") == -1
+    assert 4800 < ttl(target, "é") <= 5001 and YEAR - 200 < ttl(target, "lasting") <= YEAR + 2 and 1600 < ttl(target, "empty") <= 3600
     assert "fetch=no" in say(sources[1], "me page:1:0")[0]
     assert '"newer" has another value' in admin(*arguments(target, sources, "--dry-run", "--verify", "all"), status=1)
 
@@ -78,6 +80,34 @@ def test_max_ttl_bounds_the_life_of_every_key(start, sources):
         store(sources[0], [key], ttl=seconds)
     assert "no differences" in admin(*arguments(target, sources, "--max-ttl", 1000, "--verify"))
     assert all(800 < ttl(target, key) <= 1000 for key in ("none", "long")) and ttl(target, "short") <= 301
+
+
+def test_keys_without_a_ttl_get_one_of_30_to_60_minutes_and_the_report_says_so(start, sources):
+    target, keys = start(cores=2), [f"page:{number}" for number in range(300)]
+    store(sources[0], keys[:100])
+    store(sources[1], keys[100:])
+    store(sources[0], ["long"], ttl=50_000)
+    began = time.time()
+    output = admin(*arguments(target, sources, "--json", "--verify", "all"))
+    with Client(target) as client:
+        *deadlines, long = client.run_all([("EXPIRETIME", key) for key in [*keys, "long"]])
+    assert began + 1799 <= min(deadlines) and max(deadlines) <= time.time() + 3601 and long > began + 49_000
+    # The database need not reload them all at once.
+    assert max(deadlines) - min(deadlines) > 900
+    done = event(output, "done")
+    assert done["given_ttl"] == len(keys) and "--max-ttl" in done["message"] and "30 to 60 minutes" in done["message"]
+
+
+def test_the_report_counts_the_keys_without_a_ttl_and_the_target_keeps_its_own(start, sources):
+    def given(target, *options):
+        return event(admin(*arguments(target, sources, "--json", *options)), "done")["given_ttl"]
+
+    store(sources[0], ["first", "second", "kept"])
+    store(sources[0], ["timed", "other"], ttl=5000)
+    assert given(start(), "--max-ttl", 1000) == 0
+    target = with_port(start)
+    store(target, ["kept"], value="fresh")
+    assert given(target) == 3 and ttl(target, "kept") == -1
 
 
 def test_a_killed_import_is_run_again_into_a_cluster(cluster, sources):

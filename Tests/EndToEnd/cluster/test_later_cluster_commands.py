@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from support import settings
+from support import peers
 from support.cluster import eventually
 from support.proxy import Proxy
 from support.resp import ConnectionClosed, ErrorReply
@@ -29,7 +29,7 @@ CLUSTERSCAN 0-{b}-0 SLOT 3300 COUNT 1000; SHUTDOWN SAFE
 
 
 @pytest.mark.parametrize(
-    "binary, counted, script", [(settings.REDIS8, "net", STATISTICS), (settings.VALKEY, "no", FLUSHING)], ids=["redis8", "valkey"]
+    "binary, counted, script", [(peers.redis8, "net", STATISTICS), (peers.valkey9, "no", FLUSHING)], ids=["redis8", "valkey"]
 )
 def test_replies(cluster, binary, counted, script):
     directives = {"cluster-enabled": "yes", "cluster-require-full-coverage": "no", "cluster-slot-stats-enabled": counted}

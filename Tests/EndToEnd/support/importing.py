@@ -3,7 +3,6 @@
 import contextlib
 import json
 import re
-import shlex
 import signal
 import threading
 
@@ -14,7 +13,7 @@ from .routing import Client
 from .waiting import wait_for
 
 AT_ONCE = {"repl-diskless-sync-delay": 0}
-# How much later a postponed deadline is.
+# How much later the imports of 0.8.0 and earlier wrote each deadline, until they ended.
 DELAY_MILLIS = 2**45
 BINARIES = {"redis7": lambda: settings.REDIS, "redis8": peers.redis8, "valkey": peers.valkey9, "coronet": lambda: settings.CORONET}
 
@@ -42,12 +41,6 @@ def event(output, name):
     found = [each for line in output.splitlines() if line.startswith("{") and (each := json.loads(line))["event"] == name]
     assert found, output
     return found[0]
-
-
-def advised(text):
-    """The arguments for `admin` of the last `restore-ttls` command in plain or JSON output; None if there is none."""
-    found = re.findall(r'coronet cluster (restore-ttls [^"\\\n]+)', text)
-    return shlex.split(found[-1]) if found else None
 
 
 def calls(server, command):

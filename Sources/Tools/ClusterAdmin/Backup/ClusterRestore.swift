@@ -12,6 +12,8 @@ package struct ClusterRestore {
     private let shards: [ShardState]
     private let targets: KeyExport.Targets
     private let replaces: Bool
+    /// A backup does not say whether its keys are only a cache, so the operator has to.
+    private let allowsEviction: Bool
     /// Their code, by name.
     private var libraries: [String: [UInt8]] = [:]
     private var warnings: [String] = []
@@ -19,10 +21,13 @@ package struct ClusterRestore {
 
     /// - Parameter progress: receives a line often while the files are checked, and whether it is the last.
     package init(
-        from directory: String, to member: NodeAddress, replacing: Bool, client: AdminClient,
+        from directory: String, to member: NodeAddress, replacing: Bool, allowingEviction: Bool,
+        client: AdminClient,
         progress: (String, Bool) -> Void
     ) throws {
-        (self.client, self.directory, replaces) = (client, directory, replacing)
+        (self.client, self.directory, replaces, allowsEviction) = (
+            client, directory, replacing, allowingEviction
+        )
         manifest = try BackupDirectory.manifest(in: directory)
         shards = try ShardState.all(in: ClusterSurvey(asking: member, client: client))
         targets = try Self.describe(shards, client: client)
@@ -42,8 +47,17 @@ package struct ClusterRestore {
             guard let limit = shard.primary.state.number("maxmemory"), limit > 0, needed > limit else {
                 continue
             }
+            let text =
+                "\(shard.primary.address) needs about \(FixedText.size(needed)) and has maxmemory \(FixedText.size(limit))"
+            // The size is that of plain values.
+            let compresses = shard.primary.state.info["compression_enabled"] == "1"
+            guard allowsEviction || compresses || shard.primary.state.info["maxmemory_policy"] == "noeviction"
+            else {
+                throw AdminError(
+                    "nothing was changed: \(text), so it would evict keys; \(Self.evictionAdvice)")
+            }
             warnings.append(
-                "\(shard.primary.address) needs about \(FixedText.size(needed)) and has maxmemory \(FixedText.size(limit)), so it will evict keys or refuse them"
+                "\(text), so it will evict keys or refuse them\(compresses ? " unless they compress well" : "")"
             )
         }
         let age = max(0, SystemClock.wallNanos / 1_000_000_000 - max(0, manifest.createdSeconds))
@@ -51,6 +65,9 @@ package struct ClusterRestore {
             "The backup is valid: \(counted(manifest.shards.count, "shard")), \(Self.duration(age)) old. "
             + "It has \(counted(check.keyCount, "key")), and \(check.expiredCount) more that have expired."
     }
+
+    private static let evictionAdvice =
+        "raise maxmemory, or pass --allow-eviction if these keys are only a cache"
 
     package var lines: [String] {
         let primaries = counted(shards.count, "primary", "primaries")
@@ -104,9 +121,9 @@ package struct ClusterRestore {
         }
         try requireUnchanged()
         if case let count = try evictedKeys() - evicted, count > 0 {
-            say(
-                "Warning: the cluster has evicted \(counted(count, "key")) meanwhile; raise maxmemory to keep all."
-            )
+            let text = "the cluster has evicted \(counted(count, "key")) meanwhile"
+            guard allowsEviction else { throw AdminError("\(text); \(Self.evictionAdvice)") }
+            say("Warning: \(text); raise maxmemory to keep all.")
         }
         say("Restored \(counted(export.keyCount, "key")).")
     }

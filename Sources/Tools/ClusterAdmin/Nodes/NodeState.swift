@@ -60,6 +60,7 @@ extension AdminClient {
     func state(of node: NodeAddress) throws -> NodeState {
         let sections = [
             "server", "memory", "persistence", "replication", "cluster", "keyspace", "coronet", "health",
+            "compression",
         ]
         var info = NodeState.fields(of: try run(["INFO"] + sections, on: node))
         let settings = try settings(

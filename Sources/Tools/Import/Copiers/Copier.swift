@@ -17,8 +17,7 @@ final class ImportContext: Sendable {
     /// It had not by then.
     let unevictedAt = Mutex(Instant.past)
     /// Changed only while no copier runs.
-    let deadlineRule = Mutex(DeadlineRule.asTheyAre)
-    let postponed = PostponedDeadlines()
+    let isInImportMode = Atomic(false)
     let listings = MemcachedListings()
     let hasFunctionChange = Atomic(true)
     let copiesUnderWay = Atomic(0)
@@ -55,6 +54,8 @@ final class CopierPanel: Sendable {
         var keptCount = 0
         /// Those that memcached's text protocol cannot ask for.
         var unreadableCount = 0
+        /// Those that have no TTL on the source, so that their copies get the default.
+        var defaultTTLCount = 0
         var writeCount = 0
         /// Writes and keys of databases that were not asked for.
         var otherDatabaseCount = 0

@@ -63,6 +63,7 @@ final class MemcachedCopier: Copier {
     private var others: [MemcachedLink]?
     private var isListed = false
     private var goneCount = 0
+    private var defaultTTLCount = 0
     /// The server's process ID, and the Unix time at which it started.
     private var process: (id: Int, start: Int)?
 
@@ -108,7 +109,7 @@ final class MemcachedCopier: Copier {
             update { ($0.keyCount, $0.keptCount, $0.expiredCount) = (writer.storedCount, kept, goneCount) }
             return true
         }
-        update { $0.hasCopy = true }
+        update { ($0.hasCopy, $0.defaultTTLCount) = (true, min(defaultTTLCount, $0.keyCount + $0.keptCount)) }
     }
 
     private func itemsElsewhere(of keys: [[UInt8]]) throws -> [[UInt8]: [MemcachedLink.Item]] {
@@ -137,8 +138,10 @@ final class MemcachedCopier: Copier {
                 return context.listings.noteConflict(of: key)
             }
             let ttl =
-                [item.ttlSeconds < 0 ? nil : item.ttlSeconds, options.ttlSecondsMax].compactMap { $0 }.min()
-                ?? 0
+                item.ttlSeconds < 0
+                ? options.ttlSecondsMax ?? .random(in: ImportOptions.defaultTTLSeconds)
+                : min(max(1, item.ttlSeconds), options.ttlSecondsMax ?? .max)
+            if item.ttlSeconds < 0, options.ttlSecondsMax == nil { defaultTTLCount += 1 }
             let time = ttl > Self.relativeSecondsMax ? Int(KeyExport.nowMillis / 1000) + ttl : ttl
             byteCount += key.count + item.value.count
             let value = item.value

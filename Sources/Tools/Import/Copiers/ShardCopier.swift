@@ -12,6 +12,7 @@ class ShardCopier: Copier {
     var needsPurge: Bool
     /// Keys whose value on the target is that of the source at a later offset than the stream has reached. Writes up to it are in the value.
     var aheadUntil: [[UInt8]: Int] = [:]
+    var expiring = ExpiringKeys()
     private var primary: Pipe?
     private var repairs: KeyExport?
     private var reader = CommandReader()
@@ -71,9 +72,9 @@ class ShardCopier: Copier {
                 }
             }
         }
-        export.keepsExpired = writer.rule != .asTheyAre
-        if writer.rule == .postponed {
-            export.mapDeadline = { [context] in context.postponed.postpone($0) }
+        export.keepsExpired = follows
+        if follows, !writer.isInImportMode {
+            export.noteDeadline = { [unowned self] in expiring.note($0, of: $1, field: $2) }
         }
         return export
     }
@@ -149,12 +150,10 @@ class ShardCopier: Copier {
             }
             aheadUntil[key] = Int(offset)
         }
+        // Not otherwise: Redis keeps a hash whose fields have all expired, and may build on it.
+        if time == -2 { expiring.forget(key.span.raw) }
         // It stays deleted if it has expired by now.
-        try writer.add(key: key) {
-            $0.array(2)
-            $0.bulk("UNLINK")
-            $0.bulk(key.span.raw)
-        }
+        try writer.unlink(key)
         guard let payload = answers[0].bytes, time != -2 else { return }
         do {
             try export.add(
@@ -170,7 +169,7 @@ class ShardCopier: Copier {
     /// Deletes the target's keys of these slots.
     func purge() throws {
         try writer.flush()
-        (writer.doubts, aheadUntil) = ([], [:])
+        (writer.doubts, aheadUntil, expiring) = ([], [:], ExpiringKeys())
         let layout = context.target.withLock { $0 }
         guard !layout.isMoving else { throw LinkError("the target's slots are moving") }
         for shard in layout.shards where shard.slots.joined().contains(where: { isOwn[$0] }) {

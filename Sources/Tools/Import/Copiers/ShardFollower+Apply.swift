@@ -5,12 +5,14 @@ import Durability
 import Synchronization
 import Wire
 
-// What each command of the stream becomes on the target. That expires nothing by itself (see `DeadlineRule`), so it can repeat a command as
-// a replica does, unless it has evicted a key.
+// What each command of the stream becomes on the target. That repeats a command as a replica does, unless it may have evicted
+// or expired what the command builds on. Then the command checks that, and a key that fails the check is read from the source again.
 extension ShardFollower {
     /// - Parameter end: the offset behind the command.
     func apply(_ arguments: Arguments, _ whole: RawSpan, endingAt end: Int) throws {
         switch RepeatedCommand(arguments) {
+        // The flush itself comes as a write when it is due.
+        case .write(.mcflush): break
         case .write(let command):
             writeCount += 1
             guard try concernsCopy(command, arguments) else { return otherDatabaseCount += 1 }
@@ -139,29 +141,32 @@ extension ShardFollower {
             }
             return
         }
-        // Only Coronet reads the TTLs of hash fields from Coronet's payloads.
+        // What a payload holds is seen only when it is unpacked.
         if command == .restore || command == .restoreAsking,
-            !writer.layout.isCoronet || writer.rule == .postponed || !DumpPayload.mayPassOn(arguments[3])
+            !writer.isInImportMode || !DumpPayload.mayPassOn(arguments[3])
         {
             return try restore(arguments)
         }
-        let needed =
-            writer.rule != .importMode && mayEvict ? command.keysBuiltOn(written, read, of: arguments) : []
-        if !needed.isEmpty, !knowsOfEvictions {
-            for key in written { uncheckedKeys.insert(arguments[key].copied()) }
-        }
-        let checks = knowsOfEvictions && !needed.isEmpty
-        let deadline = postponed(time, arguments)
+        let (needed, fields) =
+            writer.isInImportMode ? ([], []) : chooseChecks(command, arguments, written, read, time)
+        let checks = !needed.isEmpty
         try writer.add(
             keys: written, reading: read, of: arguments, slot: slot,
-            expecting: checks ? .existed(needed.count) : .success
+            expecting: checks ? .existed(keys: needed.count, fields: fields.count) : .success
         ) { out in
-            // A server evicts between two commands, but not within a transaction.
+            // A server evicts and expires between two commands, but not within a transaction.
             if checks {
                 out.buffer.append("*1\r\n$5\r\nMULTI\r\n" as StaticString)
                 out.array(1 + needed.count)
-                out.bulk("EXISTS")
+                // EXISTS also counts a hash whose fields have all expired, which a command for hashes then removes.
+                out.bulk(CommandTable.spec(of: command).group == .hash ? "HLEN" : "EXISTS")
                 for key in needed { out.bulk(arguments[key]) }
+            }
+            for field in fields {
+                out.array(3)
+                out.bulk("HEXISTS")
+                out.bulk(arguments[1])
+                out.bulk(arguments[field])
             }
             if command == .copy {
                 // Its DB option has the source's number.
@@ -169,11 +174,6 @@ extension ShardFollower {
                 out.array(replaces ? 4 : 3)
                 for index in 0..<3 { out.bulk(arguments[index]) }
                 if replaces { out.bulk("REPLACE") }
-            } else if let (place, time) = deadline {
-                out.array(arguments.count)
-                for index in 0..<arguments.count {
-                    if index == place { out.bulk(integer: time) } else { out.bulk(arguments[index]) }
-                }
             } else {
                 out.buffer.append(whole)
             }
@@ -181,11 +181,35 @@ extension ShardFollower {
         }
     }
 
-    private func postponed(_ deadline: StreamDeadline, _ arguments: Arguments) -> (place: Int, time: Int64)? {
-        guard writer.rule == .postponed, case .absolute(let place) = deadline,
-            let time = Decimal.parse(arguments[place])
-        else { return nil }
-        return (place, context.postponed.postpone(time))
+    /// The places of the keys and hash fields that a write has to find on the target. Notes what later writes will have to check.
+    private func chooseChecks(
+        _ command: CommandID, _ arguments: Arguments, _ written: [Int], _ read: [Int],
+        _ deadline: StreamDeadline
+    ) -> (keys: [Int], fields: [Int]) {
+        let needed = command.keysBuiltOn(written, read, of: arguments)
+        let (named, buildsOnFields) = command.fields(of: arguments)
+        // The target may get to the write only after its time-out, and its clock may be minutes ahead.
+        let horizon = KeyExport.nowMillis + Int64(options.timeoutSeconds + 300) * 1000
+        let fields = named.filter {
+            buildsOnFields && expiring.mayLose(arguments[$0], of: arguments[1], by: horizon)
+        }
+        let checks = knowsOfEvictions || needed.contains { expiring.mayLose(arguments[$0], by: horizon) }
+        if !checks, !needed.isEmpty, mayEvict {
+            for key in written { uncheckedKeys.insert(arguments[key].copied()) }
+        }
+        if case .absolute(let place) = deadline, case let millis = Decimal.parse(arguments[place]) ?? 0 {
+            for field in named { expiring.note(millis, of: arguments[1], field: arguments[field]) }
+            for key in written where named.isEmpty { expiring.note(millis, of: arguments[key], field: nil) }
+        }
+        switch command {
+        case .del, .unlink: expiring.forget(arguments[1])
+        case .hdel: for field in 2..<arguments.count { expiring.forget(arguments[field], of: arguments[1]) }
+        case .rename, .renamenx, .copy:
+            expiring.copy(arguments[1], to: arguments[2])
+            if command != .copy, !arguments[1].isEqual(to: arguments[2]) { expiring.forget(arguments[1]) }
+        default: break
+        }
+        return checks ? (needed, fields) : ([], [])
     }
 
     /// RESTORE key ttl payload. A server passes it on with an absolute time.
@@ -206,6 +230,7 @@ extension ShardFollower {
     {
         let slot = Int(Slot.of(key: arguments[key]).rawValue)
         guard isOwn[slot], isCurrent(arguments[key], at: end) else { return }
+        expiring.forget(arguments[key])
         try writer.add(keys: CollectionOfOne(key), of: arguments, slot: slot) {
             $0.array(command == .mset ? 3 : 2)
             $0.bulk(command == .mset ? "SET" : "UNLINK")
@@ -238,11 +263,27 @@ extension CommandID {
     /// The keys whose earlier values decide the result.
     fileprivate func keysBuiltOn(_ written: [Int], _ read: [Int], of arguments: Arguments) -> [Int] {
         switch self {
-        case .del, .unlink, .mset, .msetnx, .restore, .restoreAsking: []
+        case .del, .unlink, .mset, .msetnx, .setnx, .restore, .restoreAsking: []
         case .set: (3..<arguments.count).contains { arguments[$0].spells("keepttl") } ? written : []
         case .rename, .renamenx: [written[0]]
         case .pfmerge: written + read
         default: read.isEmpty ? written : read
         }
+    }
+
+    /// The hash fields that a write counts on or gives a deadline, and whether their earlier values or TTLs decide the result.
+    fileprivate func fields(of arguments: Arguments) -> (places: [Int], areBuiltOn: Bool) {
+        if self == .hincrby || self == .hincrbyfloat { return ([2], true) }
+        guard [.hpexpireat, .hpersist, .hgetex, .hsetex].contains(self),
+            let mark = (2..<arguments.count - 1).first(where: { arguments[$0].spells("fields") })
+        else { return ([], false) }
+        let step = self == .hsetex ? 2 : 1
+        let count = min(max(0, Int(arguments[mark + 1].text) ?? 0), arguments.count)
+        let end = min(mark + 2 + step * count, arguments.count)
+        let options = Array(2..<mark) + (end..<arguments.count)
+        let areBuiltOn =
+            self != .hsetex
+            || options.contains { arguments[$0].spells("keepttl") || arguments[$0].spells("fxx") }
+        return (Array(stride(from: mark + 2, to: end, by: step)), areBuiltOn)
     }
 }

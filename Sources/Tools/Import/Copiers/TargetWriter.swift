@@ -11,8 +11,8 @@ final class TargetWriter {
         case success
         /// To MULTI, or to a command that it queues.
         case queued
-        /// To the EXEC of an EXISTS and a write: so many keys were there, and the write is a success.
-        case existed(Int)
+        /// To the EXEC of an EXISTS or HLEN, an HEXISTS for each field, and a write: all of them were there, and the write is a success.
+        case existed(keys: Int, fields: Int)
         /// To Memcached's `add`.
         case storedOrKept
     }
@@ -47,18 +47,21 @@ final class TargetWriter {
     private(set) var keptCount = 0
     private(set) var layout: Layout
 
-    let rule: DeadlineRule
+    /// The target then neither expires nor evicts keys.
+    let isInImportMode: Bool
     private let context: ImportContext
     private var pipes: [NodeAddress: Pipe] = [:]
     private var queues: [Queue] = []
     private var keyBytes = ByteBuffer()
     private var keyEnds = [0]
     private var byteCount = 0
+    /// Keys that a write has not found. It has run all the same, and may have made them anew without their TTLs.
+    private var spoiled: Set<[UInt8]> = []
     /// The first reply of the present primary that says that it is full.
     private var refusalForMemory: String?
 
     init(_ context: ImportContext) {
-        (self.context, rule) = (context, context.deadlineRule.withLock { $0 })
+        (self.context, isInImportMode) = (context, context.isInImportMode.load(ordering: .relaxed))
         layout = context.target.withLock { $0 }
     }
 
@@ -97,9 +100,9 @@ final class TargetWriter {
         let queue = queues[layout.owners[slot]]
         let before = queue.commands.buffer.count
         write(&queue.commands)
-        if case .existed = sent.expectation {
+        if case .existed(_, let fields) = sent.expectation {
             queue.sent += repeatElement(
-                Sent(expectation: .queued, keys: sent.keys, readCount: sent.readCount), count: 3)
+                Sent(expectation: .queued, keys: sent.keys, readCount: sent.readCount), count: 3 + fields)
         }
         queue.sent.append(sent)
         byteCount += queue.commands.buffer.count - before
@@ -109,7 +112,7 @@ final class TargetWriter {
     func pipe(to node: NodeAddress) throws -> Pipe {
         if let known = pipes[node] { return known }
         let pipe = try Pipe(toTarget: node, context.options, idle)
-        if rule == .importMode {
+        if isInImportMode {
             // The `Importer` learns of a mode that has ended, and copies again.
             do { try pipe.run(["CLIENT", "IMPORT-SOURCE", "ON"], nil, idle) } catch let refusal as ImportError
             {
@@ -146,6 +149,17 @@ final class TargetWriter {
         for (pipe, queue) in awaited { try readReplies(to: queue, from: pipe) }
         keyBytes.removeAll(keepingCapacity: keyBytes.count <= Self.batchBytes)
         (keyEnds, byteCount) = ([0], 0)
+        // At once, since the source may be gone before they are read again.
+        for key in exchange(&spoiled, with: []) { try unlink(key) }
+        try flush()
+    }
+
+    func unlink(_ key: [UInt8]) throws {
+        try add(key: key) {
+            $0.array(2)
+            $0.bulk("UNLINK")
+            $0.bulk(key.span.raw)
+        }
     }
 
     private func readReplies(to queue: Queue, from pipe: Pipe) throws {
@@ -172,6 +186,11 @@ final class TargetWriter {
                     keys.count > 1 && !doubts.isEmpty && keys.contains { doubts.contains(key($0)) }
                 if try !meets(reply, sent.expectation, keys, from: node) || usesDoubt {
                     doubts.formUnion(sent.written.map(key))
+                    if case .existed = sent.expectation, sent.written.count == 1,
+                        case .array(let results)? = try? Reply(reply), results.first == .integer(0)
+                    {
+                        spoiled.insert(key(keys.lowerBound))
+                    }
                 }
             }
             guard let refusalForMemory else { return }
@@ -213,10 +232,16 @@ final class TargetWriter {
             return !isNegative || reply.byte(at: 0) == UInt8(ascii: ":")
                 || reply.byte(at: 0) == UInt8(ascii: "+")
         case .queued: return true
-        case .existed(let count):
-            guard case .array(let results)? = try? Reply(reply), results.count == 2 else { return false }
-            if case .error = results[1] { return false }
-            return results[0] == .integer(Int64(count)) && results[1] != .null
+        case .existed(let keys, let fields):
+            guard case .array(let results)? = try? Reply(reply), let outcome = results.last,
+                case .integer(let found)? = results.first
+            else {
+                return false
+            }
+            if case .error = outcome { return false }
+            return found >= keys
+                && results.dropFirst().dropLast() == Array(repeating: .integer(1), count: fields)[...]
+                && outcome != .null
         case .storedOrKept:
             let text = reply.text.split(whereSeparator: \.isNewline).last ?? ""
             guard text == "STORED" || text == "NOT_STORED" else {

@@ -4,8 +4,8 @@ import Reactor
 import Synchronization
 import Wire
 
-/// Sets the `PostponedDeadlines` of a target right: at every end of an import, and as `coronet cluster restore-ttls`. It needs nothing but
-/// the target, and can be repeated. Each primary is scanned by a thread of its own.
+/// `coronet cluster restore-ttls`: repairs the data of an import by a release up to 0.8.0, which wrote deadlines about 1,100 years late
+/// until it ended. It can be repeated. Each primary is scanned by a thread of its own.
 package final class DeadlineRestorer: Sendable {
     private struct Progress {
         var scannedCount = 0
@@ -20,21 +20,25 @@ package final class DeadlineRestorer: Sendable {
     private static let scriptForFullTarget =
         "#!lua flags=allow-oom\nreturn redis.call('HPEXPIREAT', KEYS[1], unpack(ARGV))"
 
+    private static let delayMillis: Int64 = 1 << 45
+
+    /// Nil for a deadline that is not postponed.
+    private static func original(of time: Int64) -> Int64? {
+        (delayMillis..<2 * delayMillis).contains(time) ? time - delayMillis : nil
+    }
+
     private let options: ImportOptions
     private let progress = Mutex(Progress())
 
     package init(_ options: ImportOptions) { self.options = options }
 
+    /// Makes passes until one has covered a target that did not change meanwhile, or none has set a deadline for the time-out.
     package func run(report: (ImportEvent) -> Void) throws {
         // A wrong address or login is no outage to wait for.
         _ = try Pipe(toTarget: options.target.address, options).run(["INFO"], nil) {}
-        try run(on: LayoutReader(options.target), last: nil, report: report)
-    }
-
-    /// Makes passes until one has covered a target that did not change meanwhile, or none has set a deadline for the time-out.
-    /// - Parameter last: has the primaries to scan while one of them does not answer.
-    func run(on target: LayoutReader, last: Layout?, report: (ImportEvent) -> Void) throws {
-        var (layout, restored, restoredAt) = (last, 0, SystemClock.monotonic)
+        let target = LayoutReader(options.target)
+        // The last layout has the primaries to scan while one of them does not answer.
+        var (layout, restored, restoredAt) = (Layout?.none, 0, SystemClock.monotonic)
         while true {
             progress.withLock { $0 = Progress(restoredCount: $0.restoredCount) }
             noting { layout = try target.read() }
@@ -123,7 +127,7 @@ package final class DeadlineRestorer: Sendable {
             }
             (cursor, changeCount) = (next, 0)
             for (key, time) in zip(keys, try readNumbers(keys.count, from: pipe)) {
-                guard let deadline = PostponedDeadlines.original(of: time) else { continue }
+                guard let deadline = Self.original(of: time) else { continue }
                 pipe.output.buffer.append("*5\r\n$9\r\nPEXPIREAT\r\n" as StaticString)
                 pipe.output.bulk(key.span.raw)
                 pipe.output.bulk(integer: deadline)
@@ -171,7 +175,7 @@ package final class DeadlineRestorer: Sendable {
             var changes: [[[UInt8]]] = []
             for case (let page, .array(let times)) in zip(pages, try ask(pipe, questions)) {
                 for case (let field, .integer(let late)) in zip(page.fields, times) {
-                    guard let time = PostponedDeadlines.original(of: late) else { continue }
+                    guard let time = Self.original(of: late) else { continue }
                     changes.append([page.key] + ["\(time)", "XX", "FIELDS", "1"].map(word) + [field])
                 }
             }

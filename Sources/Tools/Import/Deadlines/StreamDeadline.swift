@@ -4,14 +4,14 @@ import Wire
 /// The deadline in a write of a replication stream.
 enum StreamDeadline: Equatable {
     case none
-    /// The place of a time in milliseconds since 1970, which is how servers pass nearly all of them on.
-    case absolute(Int)
+    /// In milliseconds since 1970, which is how servers pass nearly all of them on.
+    case absolute(place: Int)
     /// In seconds, or relative to when the write ran.
     case other
 
     init(of command: CommandID, _ arguments: Arguments) {
         switch command {
-        case .pexpireat, .hpexpireat: self = .absolute(2)
+        case .pexpireat, .hpexpireat: self = .absolute(place: 2)
         case .expire, .pexpire, .expireat, .setex, .psetex, .hexpire, .hpexpire, .hexpireat: self = .other
         case .set: self = Self.find(in: arguments, from: 3)
         case .getex, .increx, .hgetex: self = Self.find(in: arguments, from: 2)
@@ -32,7 +32,7 @@ enum StreamDeadline: Equatable {
         var index = first
         while index + 1 < arguments.count {
             let word = arguments[index]
-            if word.spells("pxat") { return .absolute(index + 1) }
+            if word.spells("pxat") { return .absolute(place: index + 1) }
             if word.spells("exat") || word.spells("ex") || word.spells("px") { return .other }
             if word.spells("fields") {
                 index += 1 + wordsPerField * count(at: index + 1, of: arguments)

@@ -22,12 +22,18 @@ package struct ImportPlan {
     /// The import cannot begin with any of these.
     package private(set) var problems: [String] = []
 
-    /// Set if deadlines cannot be postponed.
-    private(set) var deadlineWarning: String?
+    /// What every server of the source may evict.
+    private var evictable = Layout.Evictable.allKeys
 
-    var ruleWithoutImportMode: DeadlineRule {
-        method == .replication && deadlineWarning == nil ? .postponed : .asTheyAre
+    /// Whether an eviction on the target may take a key that the source would have kept. The import then fails.
+    var mustKeepAllKeys: Bool {
+        !options.allowsEviction
+            && (evictable == .noKeys || target.shards.contains { $0.evictable > evictable })
     }
+    /// The part of `byteCount` that is known to be data, and no buffer or other database.
+    private var dataBytes = 0
+    static let evictionAdvice = "raise its maxmemory, or pass --allow-eviction if these keys are only a cache"
+
     var targetKeyCount: Int { target.sum { $0.keyCount(in: options.filledDatabase) } }
     var fits: Bool { byteCount <= roomBytes ?? .max }
     /// A target in import mode evicts and expires nothing, in any database. Whoever names a database may be importing another one too.
@@ -65,11 +71,14 @@ package struct ImportPlan {
 
     private mutating func surveyMemcached() throws {
         for server in options.source {
-            let fields = try MemcachedLink(to: server, timeoutSeconds: 5) {}.statistics()
+            let link = try MemcachedLink(to: server, timeoutSeconds: 5) {}
+            let fields = try link.statistics()
+            if try !link.evicts() { evictable = .noKeys }
             (keyCount, byteCount) = (
                 keyCount + fields["curr_items", default: 0], byteCount + fields["bytes", default: 0]
             )
         }
+        dataBytes = byteCount
         if !target.isCoronet { problems.append("only Coronet can keep the flags of memcached's items") }
         if targetKeyCount > 0 {
             warnings.append(
@@ -94,10 +103,12 @@ package struct ImportPlan {
             let (own, all) = (
                 shard.keyCount(in: database), shard.databases.reduce(0) { $0 + shard.keyCount(in: $1) }
             )
-            keyCount += own
+            (keyCount, evictable) = (keyCount + own, min(evictable, shard.evictable))
             byteCount += Int(
                 Double(max(0, shard.number("used_memory") - shard.number("used_memory_startup")))
                     * Double(own) / Double(max(1, all)))
+            // Nothing tells the size of one database among several.
+            if own == all { dataBytes += shard.number("used_memory_dataset") }
             for other in shard.databases where other != database {
                 let text = "database \(other) has \(counted(shard.keyCount(in: other), "key"))"
                 if options.database == nil {
@@ -125,12 +136,23 @@ package struct ImportPlan {
     }
 
     private mutating func surveyTarget() throws {
-        if method == .replication,
-            let obstacle = try PostponedDeadlines.obstacle(on: target.shards[0], options)
-        {
-            deadlineWarning =
-                "\(obstacle), so without import mode it expires keys during the import, and a key that is written as it expires may lose its TTL or older contents"
-            warnings += [deadlineWarning].compactMap { $0 }
+        if method == .replication {
+            let pipe = try Pipe(toTarget: target.shards[0].primary, options)
+            var refusal: String?
+            let checks = [
+                ["EXISTS", "key"], ["HLEN", "key"], ["HEXISTS", "key", "field"], ["MULTI"], ["EXEC"],
+            ]
+            for words in checks { pipe.add(words) }
+            // The user need not have that key.
+            try pipe.exchange(checks.count, {}) {
+                if $0.text.contains("NOPERM"), $0.text.contains("to run") { refusal = refusal ?? $0.text }
+            }
+            problems +=
+                refusal.map {
+                    [
+                        "the target's user needs MULTI, EXEC, EXISTS, HLEN and HEXISTS, to check for keys that expire meanwhile (\($0))"
+                    ]
+                } ?? []
         }
         // The two options have been exchanged, or the way back lacks one.
         if let database = options.database, database != 0, options.targetDatabase == nil, options.replaces,
@@ -219,12 +241,28 @@ package struct ImportPlan {
         }.min()
     }
 
+    /// The size is the source's, and a target may store the same keys in half of it. So only more than that is refused, and nothing
+    /// that the target may compress.
     private mutating func checkRoom() {
-        guard let roomBytes, byteCount > roomBytes else { return }
-        let evicts = target.shards.allSatisfy { $0.info["maxmemory_policy"] != "noeviction" }
-        warnings.append(
-            "the keys will probably not fit, and "
-                + (evicts ? "the target will then evict some" : "the import will then stop"))
+        let losesKeys = mustKeepAllKeys && target.mayEvict
+        guard let roomBytes, byteCount > roomBytes else {
+            guard losesKeys else { return }
+            return warnings.append(
+                "once the target is full, it evicts keys that the source would keep; if they are no cache, give it the source's maxmemory-policy"
+            )
+        }
+        let compresses = target.shards.contains { $0.number("compression_enabled") == 1 }
+        guard !losesKeys || dataBytes / 2 <= roomBytes || compresses else {
+            return problems.append(
+                "the keys do not fit, and the target would evict some that the source keeps; \(Self.evictionAdvice)"
+            )
+        }
+        let evicts = target.shards.allSatisfy { $0.evictable != .noKeys }
+        let outcome =
+            losesKeys
+            ? "the import will then fail; \(Self.evictionAdvice)"
+            : evicts ? "the target will then evict some" : "the import will then stop"
+        warnings.append("the keys will probably not fit, and \(outcome)")
     }
 
     package var lines: [String] {
@@ -240,7 +278,8 @@ package struct ImportPlan {
         case .memcached:
             steps.append(
                 "Copy the keys that the target lacks"
-                    + (options.ttlSecondsMax.map { ", with a TTL of at most \($0) s" } ?? ""))
+                    + (options.ttlSecondsMax.map { ", with a TTL of at most \($0) s" }
+                        ?? ", with a TTL of 30 to 60 minutes for those that have none"))
         case .scan: steps.append("Copy the function libraries, and the keys by SCAN and DUMP")
         case .replication:
             let replicas = source?.shards.count { !$0.replicas.isEmpty } ?? 0

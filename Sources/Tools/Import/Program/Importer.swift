@@ -48,48 +48,35 @@ package final class Importer {
     }
 
     /// - Parameter isAskedToFinish: ends `--follow` once the source is quiet and the target has all of its writes.
-    ///   If it throws, the import ends at once, and the target gets its deadlines.
+    ///   If it throws, the import ends at once.
     package func run(isAskedToFinish: @escaping () throws -> Bool) throws {
         self.isAskedToFinish = isAskedToFinish
         let outcome = Result {
             try copy()
             try compareKeyCounts()
         }
-        // Also after a failure: without the source, the target is the best copy that there is.
         stop(workers, forgetting: false)
+        let wasInImportMode = keeper != nil
         let obstacle = keeper.take()?.end()
-        if context.postponed.areInUse.load(ordering: .relaxed) {
-            report(
-                ImportEvent(
-                    "restoring",
-                    "Restoring the target's TTLs, so that its keys expire. Ctrl-C does not stop this."))
-            do {
-                try DeadlineRestorer(options).run(
-                    on: target, last: context.target.withLock { $0 }, report: report)
-            } catch {
-                let cause = if case .failure(let first) = outcome { "\(first); " } else { "" }
-                throw ImportError("\(cause)\(error)\nTo restore them, run: \(options.restoreCommand)")
-            }
-        }
         try outcome.get()
         if let obstacle { throw ImportError("keys may lack writes or TTLs, because \(obstacle)") }
+        if plan.mustKeepAllKeys {
+            // Only now can the target evict.
+            if wasInImportMode, context.target.withLock({ $0.mayEvict }) {
+                usleep(Self.pollMicros)
+                adopt(try target.read())
+            }
+            if let loss { throw ImportError(loss) }
+        }
         conclude()
     }
 
-    private func adopt(_ rule: DeadlineRule) {
-        context.deadlineRule.withLock { $0 = rule }
-        guard rule == .postponed else { return }
-        let text =
-            "The target's keys do not expire until the import ends. If it is killed, run: \(options.restoreCommand)"
-        report(ImportEvent("postponing", text, [("command", .text(options.restoreCommand))]))
-    }
-
     /// Begins anew, without import mode.
-    private func postponeDeadlines(because reason: String) {
+    private func leaveImportMode(because reason: String) {
         context.note("Copying again, because \(reason).")
         stop(workers)
         _ = keeper.take()?.end()
-        adopt(plan.ruleWithoutImportMode)
+        context.isInImportMode.store(false, ordering: .relaxed)
         mustStartOver = true
     }
 
@@ -107,7 +94,7 @@ package final class Importer {
         history = TargetHistory(layout)
         context.target.withLock { $0 = layout }
         if plan.triesImportMode { keeper = try ImportModeKeeper(options.target, layout) }
-        adopt(keeper == nil ? plan.ruleWithoutImportMode : .importMode)
+        context.isInImportMode.store(keeper != nil, ordering: .relaxed)
         try startAll(emptying: options.replaces)
         while true {
             usleep(Self.pollMicros)
@@ -119,21 +106,49 @@ package final class Importer {
                         "Finishing once the source is quiet and the target has all of its writes. Ctrl-C again aborts."
                     ))
             }
-            if keeper != nil, workers.contains(where: \.status.lacksMemory),
-                context.target.withLock({ $0.mayEvict })
-            {
-                postponeDeadlines(because: "the target is full, and evicts no key in import mode")
+            if mayLeaveImportModeToEvict, workers.contains(where: \.status.lacksMemory) {
+                leaveImportMode(because: "the target is full, and evicts no key in import mode")
             }
             let isSteady = try watchBothSides()
             for note in context.notes.withLock({ exchange(&$0, with: []) }) {
                 report(ImportEvent("note", note))
             }
-            let mayGoOn = keeper != nil && context.target.withLock { $0.mayEvict }
-            for status in workers.map(\.status) where !(status.lacksMemory && mayGoOn) {
-                if let failure = status.failure { throw ImportError(failure) }
+            for status in workers.map(\.status) where !(status.lacksMemory && mayLeaveImportModeToEvict) {
+                guard let failure = status.failure else { continue }
+                let couldEvict =
+                    status.lacksMemory && keeper != nil && context.target.withLock { $0.mayEvict }
+                throw ImportError(couldEvict ? "\(failure); \(ImportPlan.evictionAdvice)" : failure)
             }
             if try showProgress(isSteady: isSteady) { return }
         }
+    }
+
+    // MARK: Evictions
+
+    private var mayLeaveImportModeToEvict: Bool {
+        keeper != nil && !plan.mustKeepAllKeys && context.target.withLock { $0.mayEvict }
+    }
+
+    /// Takes the target as it is now, and counts what it has evicted since the last look.
+    private func adopt(_ layout: Layout) {
+        let before = context.target.withLock { exchange(&$0, with: layout) }
+        for shard in layout.shards {
+            guard let old = before.shards.first(where: { $0.runID == shard.runID }) else { continue }
+            evictedCount += max(0, shard.number("evicted_keys") - old.number("evicted_keys"))
+        }
+    }
+
+    /// Why the target may not keep all keys; nil if it does.
+    private var loss: String? {
+        let advice = plan.mustKeepAllKeys ? ImportPlan.evictionAdvice : "raise maxmemory to keep all"
+        if evictedCount > 0 { return "the target has evicted \(counted(evictedCount, "key")); \(advice)" }
+        let isOverfull = context.target.withLock { target in
+            target.mayEvict
+                && target.shards.contains {
+                    (1..<max(1, $0.number("used_memory"))).contains($0.number("maxmemory"))
+                }
+        }
+        return isOverfull ? "the target is above its maxmemory, and will evict keys; \(advice)" : nil
     }
 
     // MARK: Copiers
@@ -261,17 +276,18 @@ package final class Importer {
     /// - Parameter mayStartOver: false while the source is away, since the target may then hold the only copy.
     private func watchTarget(mayStartOver: Bool = true) throws -> Bool {
         let (time, layout) = (SystemClock.monotonic, try target.read())
-        let before = context.target.withLock { exchange(&$0, with: layout) }
-        for shard in layout.shards {
-            guard let old = before.shards.first(where: { $0.runID == shard.runID }) else { continue }
-            evictedCount += max(0, shard.number("evicted_keys") - old.number("evicted_keys"))
-        }
+        adopt(layout)
         // The copiers have yet to learn of it.
         let isNews = evictedCount > 0 && !context.isEvicting.exchange(true, ordering: .relaxed)
+        if isNews, plan.mustKeepAllKeys {
+            context.note(
+                "The import will end with status 1, because the target evicts keys; \(ImportPlan.evictionAdvice)."
+            )
+        }
         if evictedCount == 0 { context.unevictedAt.withLock { $0 = time } }
-        if let obstacle = try keeper?.review(layout) { postponeDeadlines(because: obstacle) }
+        if let obstacle = try keeper?.review(layout) { leaveImportMode(because: obstacle) }
         if keeper != nil, layout.hasOtherDatabases, finishingSince == nil {
-            postponeDeadlines(because: "another database of the target is in use")
+            leaveImportMode(because: "another database of the target is in use")
         }
         // A server that does not answer is what the verdict is about.
         let verdict = history.judge(layout, at: SystemClock.monotonic) { try? target.info(of: $0) }
@@ -376,10 +392,11 @@ package final class Importer {
         let isCaughtUp = completeAt > .past && lag < 1
         if isCaughtUp { for worker in workers { worker.panel.status.withLock { $0.copyCount = 0 } } }
         if isCaughtUp, !exchange(&hasCaughtUp, with: true) {
-            report(
-                ImportEvent(
-                    "caught-up", "Caught up. To finish, stop the writes to the source and press Ctrl-C.",
-                    fields))
+            let text =
+                plan.mustKeepAllKeys && evictedCount > 0
+                ? "Caught up, but the target lacks keys. Do not switch the clients: the import will end with status 1."
+                : "Caught up. To finish, stop the writes to the source and press Ctrl-C."
+            report(ImportEvent("caught-up", text, fields + [("evicted", .integer(evictedCount))]))
         }
         report(
             ImportEvent(
@@ -406,12 +423,17 @@ package final class Importer {
         let (theirs, ours) = (
             source.sum { $0.keyCount(in: database) }, target.sum { $0.keyCount(in: options.filledDatabase) }
         )
-        let (lasting, kept) = (
-            source.sum { $0.lastingKeyCount(in: database) },
-            target.sum { $0.lastingKeyCount(in: options.filledDatabase) }
+        func lasting(on layout: Layout, in database: Int) -> (least: Int, most: Int) {
+            (
+                layout.sum { $0.lastingKeyCount(in: database).lowerBound },
+                layout.sum { $0.lastingKeyCount(in: database).upperBound }
+            )
+        }
+        let (wanted, kept) = (
+            lasting(on: source, in: database), lasting(on: target, in: options.filledDatabase)
         )
         // Deletions may go on, so the counts need not be of one moment.
-        guard abs(kept - lasting) > lasting / 100 + 10 else { return }
+        guard max(wanted.least - kept.most, kept.least - wanted.most) > wanted.most / 100 + 10 else { return }
         throw ImportError(
             "the target has all writes, but \(counted(ours, "key")) where the source has \(theirs); has another client written to it?"
         )
@@ -433,27 +455,11 @@ package final class Importer {
         let (keys, expired, kept, others) = (
             total(\.keyCount), total(\.expiredCount), total(\.keptCount), total(\.otherDatabaseCount)
         )
-        if evictedCount > 0 {
+        if let loss { lines.append("Warning: \(loss).") }
+        let givenTTL = total(\.defaultTTLCount)
+        if givenTTL > 0 {
             lines.append(
-                "Warning: the target has evicted \(counted(evictedCount, "key")); raise maxmemory to keep all."
-            )
-        }
-        let isOverfull = context.target.withLock { target in
-            target.mayEvict
-                && target.shards.contains {
-                    (1..<max(1, $0.number("used_memory"))).contains($0.number("maxmemory"))
-                }
-        }
-        if evictedCount == 0, isOverfull {
-            lines.append(
-                "Warning: the target is above its maxmemory, and will evict keys; raise it to keep all.")
-        }
-        if let warning = plan.deadlineWarning, context.deadlineRule.withLock({ $0 == .asTheyAre }) {
-            lines.append("Warning: \(warning).")
-        }
-        if case let count = context.postponed.shortenedCount.load(ordering: .relaxed), count > 0 {
-            lines.append(
-                "Warning: \(counted(count, "deadline")) between the years 3084 and 4199 became the year 3084."
+                "The source has \(counted(givenTTL, "key")) without a TTL. A copy may be stale, so each got one of 30 to 60 minutes; --max-ttl chooses another."
             )
         }
         let (conflicts, unreadable) = (context.listings.conflictCount, total(\.unreadableCount))
@@ -491,6 +497,7 @@ package final class Importer {
                     ("expired", .integer(expired)), ("kept", .integer(kept)),
                     ("left_out", .integer(others)), ("evicted", .integer(evictedCount)),
                     ("conflicting", .integer(conflicts)), ("unreadable", .integer(unreadable)),
+                    ("given_ttl", .integer(givenTTL)),
                     ("way_back", options.wayBack.map(JSON.text) ?? .null), ("shards", .array(shards)),
                 ]))
     }

@@ -198,8 +198,7 @@ package final class Verifier {
         guard let first = theirs.deadline, let second = ours.deadline else {
             return theirs.deadline == ours.deadline ? nil : "has another TTL"
         }
-        let gap = min(abs(first - second), abs(PostponedDeadlines.shortened(first) - second))
-        return gap <= Self.toleranceMillis ? nil : "has another TTL"
+        return abs(first - second) <= Self.toleranceMillis ? nil : "has another TTL"
     }
 
     /// Servers encode one value in different ways. The bytes are what the digest leaves out.

@@ -3,6 +3,9 @@ import Wire
 
 /// The primaries of one side at one moment. A server outside cluster mode is one shard with all slots.
 struct Layout: Sendable {
+    /// What a server may evict when it is full.
+    enum Evictable: Comparable { case noKeys, keysWithTTL, allKeys }
+
     struct Shard: Sendable {
         let primary: NodeAddress
         let slots: [ClosedRange<Int>]
@@ -18,15 +21,24 @@ struct Layout: Sendable {
             Int(infoParts(of: info["db\(database)"] ?? "")["keys"] ?? "") ?? 0
         }
 
-        /// Keys without a TTL, whose number does not depend on a clock.
-        func lastingKeyCount(in database: Int) -> Int {
-            keyCount(in: database) - (Int(infoParts(of: info["db\(database)"] ?? "")["expires"] ?? "") ?? 0)
+        /// Bounds of the number of keys that no clock removes. A hash goes with its last field, and may have a TTL of its own too.
+        func lastingKeyCount(in database: Int) -> ClosedRange<Int> {
+            let counts = infoParts(of: info["db\(database)"] ?? "").compactMapValues { Int($0) }
+            let most = keyCount(in: database) - counts["expires", default: 0]
+            return most - (counts["subexpiry"] ?? counts["keys_with_volatile_items"] ?? 0)...most
         }
 
         /// Servers without TTLs for fields do not count the hashes that have some.
         func mayHaveFieldDeadlines(in database: Int) -> Bool {
             let counts = infoParts(of: info["db\(database)"] ?? "")
             return (counts["subexpiry"] ?? counts["keys_with_volatile_items"]).map { $0 != "0" } ?? isCoronet
+        }
+
+        /// Without `maxmemory`, Coronet still evicts when a shard's address space is full.
+        var evictable: Evictable {
+            let policy = info["maxmemory_policy"] ?? ""
+            if policy == "noeviction" || number("maxmemory") == 0 && !isCoronet { return .noKeys }
+            return policy.hasPrefix("volatile") ? .keysWithTTL : .allKeys
         }
 
         /// Whether a write that it has refused for lack of memory may succeed if it is sent again. Redis 8 refuses a write when one
@@ -36,7 +48,7 @@ struct Layout: Sendable {
             let policy = info["maxmemory_policy"] ?? ""
             if policy.hasPrefix("allkeys") { return !databases.isEmpty }
             return policy.hasPrefix("volatile")
-                && databases.contains { keyCount(in: $0) > lastingKeyCount(in: $0) }
+                && databases.contains { keyCount(in: $0) > lastingKeyCount(in: $0).upperBound }
         }
 
         /// The databases that have keys.
@@ -85,11 +97,7 @@ struct Layout: Sendable {
     }
 
     /// Whether a primary evicts keys when it is full.
-    var mayEvict: Bool {
-        shards.contains {
-            $0.info["maxmemory_policy"] != "noeviction" && ($0.number("maxmemory") > 0 || $0.isCoronet)
-        }
-    }
+    var mayEvict: Bool { shards.contains { $0.evictable != .noKeys } }
 
     var hasOtherDatabases: Bool { shards.contains { $0.databases.contains { $0 != 0 } } }
     var isMoving: Bool { !openSlots.isEmpty }

@@ -51,6 +51,16 @@ final class MemcachedLink {
         return fields
     }
 
+    /// False for a server that runs with `-M`.
+    func evicts() throws -> Bool {
+        var (evicts, line) = (true, try ask("stats settings"))
+        while line.hasPrefix("STAT ") {
+            if line == "STAT evictions off" { evicts = false }
+            line = try pipe.line(idle)
+        }
+        return evicts
+    }
+
     /// Shows all keys of a listing to `body`, some hundred at a time, until it returns false.
     static func readKeys(of spool: Spool, _ body: ([[UInt8]]) throws -> Bool) throws {
         spool.rewind()
