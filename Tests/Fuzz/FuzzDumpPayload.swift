@@ -49,7 +49,7 @@ private func tryCollection(_ payload: RawSpan) {
     precondition(shard.checkInvariants().isEmpty, "a payload has damaged the shard")
     guard outcome == .stored, let id = shard.locate(RawSpan(), hash, in: database) else { return }
     var again = ByteBuffer()
-    DumpPayload.append(shard.view(of: id), compressing: true, to: &again)
+    DumpPayload.append(shard.view(of: id), in: .redis, compressing: true, to: &again)
     precondition(
         DumpPayload.collection(in: again.bytes)?.count == image.count, "a collection does not come back")
 }

@@ -19,14 +19,20 @@ package final class Wait: Sendable {
     let groupIndex: Int?
     /// The idle time of XREADGROUP CLAIM.
     let claimMillis: Int64?
+    /// The command cannot tell its answer yet. It is retried at once, and its time-out has to wait.
+    package let isPreparing: Bool
+    /// The command has no BLOCK, so it is answered also if its client has closed its side.
+    package let onlyPrepares: Bool
 
     /// It is also retried when a key is gone or of another kind.
     package var endsWithKey: Bool { groupIndex != nil }
 
     init(
         for kind: ValueKind, keys: Range<Int>, timeoutMillis: Int64, replacing: [Int: [UInt8]] = [:],
-        needsAllKeys: Bool = false, groupIndex: Int? = nil, claimMillis: Int64? = nil
+        needsAllKeys: Bool = false, groupIndex: Int? = nil, claimMillis: Int64? = nil,
+        isPreparing: Bool = false, onlyPrepares: Bool = false
     ) {
+        (self.isPreparing, self.onlyPrepares) = (isPreparing, onlyPrepares)
         (self.kind, self.keys, self.timeoutMillis, replacements) = (kind, keys, timeoutMillis, replacing)
         (self.needsAllKeys, self.groupIndex, self.claimMillis) = (needsAllKeys, groupIndex, claimMillis)
     }
@@ -63,7 +69,7 @@ extension ReplyWriter {
 extension CallFlags {
     /// Whoever runs the call understands a `Wait` in place of the reply.
     @inlinable package static var mayBlock: CallFlags { CallFlags(rawValue: 1 << 4) }
-    /// The call has blocked before.
+    /// The call may come more than once: it has blocked before, or is a shard's part of RANDOMKEY.
     package static var retries: CallFlags { CallFlags(rawValue: 1 << 5) }
 }
 

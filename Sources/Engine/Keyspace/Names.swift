@@ -90,7 +90,7 @@ public enum Encoding: UInt8, Sendable {
     case embstr = 2
     /// A small collection, packed into its key's entry.
     case listpack = 3
-    /// The same, of a set of whole numbers.
+    /// The same, of a set of whole numbers. A hash has this number as `listpackex`.
     case intset = 4
     /// A large hash or set. From here on the value lies in trees; the names are those that Redis gives its structures.
     case hashtable = 8
@@ -100,6 +100,9 @@ public enum Encoding: UInt8, Sendable {
     case skiplist = 10
     /// A stream.
     case stream = 11
+
+    /// A small hash whose fields may have deadlines. No other number has the bit of `mayHoldReferences` and lacks that of `hasTrees`.
+    static var listpackex: Encoding { .intset }
 }
 
 /// What a store does to the key's expiry time.

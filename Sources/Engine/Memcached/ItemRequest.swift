@@ -105,6 +105,11 @@ package struct ItemRequest {
     /// Whether the key's old value is removed if this one is too large or finds no memory, as in memcached.
     package var removesOnFailure: Bool { verb == .set || verb == .ms && (mode == .set || !isBinary) }
 
+    /// Whether a full node has more to do than refuse it: remove the old value, serve a hit, or change a counter that is there.
+    package var runsWithoutMemory: Bool {
+        removesOnFailure || verb == .mg || verb == .incr || verb == .decr || verb == .ma
+    }
+
     package var access: Access {
         switch verb {
         case .get, .gets, .me: .read

@@ -28,6 +28,7 @@ extension MemcachedSession {
             } else {
                 if used < rest { pending.append(input.bytes.from(pendingStart)) }
                 pendingStart = 0
+                spent = consume input
             }
         }
         swap(&out.buffer, &commands)
@@ -257,11 +258,11 @@ extension MemcachedSession {
         out.bulk(integer: limit)
     }
 
-    /// An immediate flush cancels a scheduled one.
+    /// After an immediate flush, MCFLUSH cancels a scheduled one, and replies once no restart would bring the keys back.
     mutating func flush(after delay: Int64, _ expectation: Expectation, _ out: inout ReplyWriter) {
-        begin(2, "MCFLUSH", delay <= 0 ? .silence : expectation, &out)
+        if delay <= 0 { begin(1, "FLUSHDB", .errorForNext, &out) }
+        begin(2, "MCFLUSH", expectation, &out)
         out.bulk(integer: max(0, delay))
-        if delay <= 0 { begin(1, "FLUSHDB", expectation, &out) }
     }
 
     /// A failed overwrite must not leave the old value in the cache.

@@ -12,6 +12,8 @@ package struct MemcachedSession: ~Copyable {
         /// One key of a retrieval; END follows the last.
         case value, lastValue
         case silence
+        /// The next command's reply is the answer, unless this one fails.
+        case errorForNext
         case login
         /// The replies to a `KeyListing`.
         case pages
@@ -47,6 +49,8 @@ package struct MemcachedSession: ~Copyable {
     /// From `pendingStart` on: the start of an incomplete request, or the requests that it holds.
     var pending = ByteBuffer()
     var pendingStart = 0
+    /// What `pending` was until its last request became complete.
+    var spent = ByteBuffer()
     /// How much of it is known to hold no line end, and its full length once that is known.
     var searched = 0
     var needed = 0
@@ -75,6 +79,13 @@ package struct MemcachedSession: ~Copyable {
     package var capacity: Int {
         pending.capacity + expected.capacity * MemoryLayout<Expectation>.stride + keptKeys.capacity
     }
+
+    /// Lends the memory of an incomplete request, with the bytes that it holds once that is complete.
+    package mutating func preparePending(_ body: (inout ByteBuffer, _ total: Int) -> Void) {
+        body(&pending, pendingStart + needed)
+    }
+
+    package mutating func takeSpentBuffer() -> ByteBuffer { exchange(&spent, with: ByteBuffer()) }
 
     package mutating func takeTooLargeCount() -> UInt64 { exchange(&tooLargeCount, with: 0) }
 
@@ -131,6 +142,7 @@ package struct MemcachedSession: ~Copyable {
             if !hasRetrievalFailed { text.appendLine("END") }
             hasRetrievalFailed = false
         case .silence: break
+        case .errorForNext: if mark == "-" { answerInPlaceOfNext(error: body, into: &text) }
         case .login: text.appendLine(mark == "-" ? "CLIENT_ERROR authentication failure" : "STORED")
         case .failure(let error): text.appendLine(error.text)
         case .version:
@@ -144,6 +156,13 @@ package struct MemcachedSession: ~Copyable {
             answeredKeyBytes = key.upperBound
             response.write(mark, body, keptKey: keptKeys.bytes.extracting(key), into: &text)
         }
+    }
+
+    @inline(never)
+    private mutating func answerInPlaceOfNext(error: RawSpan, into text: inout ByteBuffer) {
+        answered -= 1
+        expected[answered] = exchange(&expected[answered + 1], with: .silence)
+        answer("-", error, into: &text)
     }
 
     @inline(__always)

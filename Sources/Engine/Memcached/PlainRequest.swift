@@ -213,6 +213,12 @@ extension Arguments {
     /// Of a Memcached command: it is a `PlainRequest` whose verb stands for the command's name.
     package var isNamedByVerb: Bool { count > 2 && ranges[0] == ranges[2] }
 
-    /// Of a Memcached command: it came as an `MCSTORE` with a value. One that finds no memory runs as `MCALTER`.
-    package var storesItem: Bool { count == 5 && (isNamedByVerb || self[0].spells("mcstore")) }
+    /// Of a Memcached request whose access is `store`: it came as an `MCSTORE`. One that finds no memory may run as `MCALTER`.
+    package var cameAsItemStore: Bool { isNamedByVerb || self[0].spells("mcstore") }
+
+    /// Of a Memcached command: it came so with a value.
+    package var storesItem: Bool { count == 5 && cameAsItemStore }
+
+    /// Of a Memcached command: it changes a counter.
+    package var countsItem: Bool { self[2].spells("incr") || self[2].spells("decr") || self[2].spells("ma") }
 }

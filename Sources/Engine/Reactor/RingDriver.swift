@@ -87,6 +87,9 @@ public protocol RingDriver: FileDriver, ~Copyable {
     /// The socket's file descriptor, for its addresses and options. Never for reading, writing or closing.
     func descriptor(of socket: SocketID) -> Int32
 
+    /// Nil unless the peer has shown a certificate that was verified.
+    func peerNames(of socket: SocketID) -> CertificateNames?
+
     /// What has happened besides events, as of now.
     var counters: RingCounters { get }
 
@@ -106,4 +109,7 @@ extension RingDriver where Self: ~Copyable {
 
     /// Sockets stay with their ring.
     public mutating func release(_ socket: SocketID) -> Int32? { nil }
+
+    /// A ring without TLS has no certificates.
+    public func peerNames(of socket: SocketID) -> CertificateNames? { nil }
 }

@@ -123,7 +123,9 @@ import Glibc
         resize(to: max(needed, min(capacity, Int.max / 2) * 2, 64))
     }
 
-    private mutating func resize(to newCapacity: Int) {
+    /// Makes the capacity this, or one more.
+    package mutating func resize(to newCapacity: Int) {
+        precondition(newCapacity >= count, "a buffer keeps its bytes")
         let newCapacity = Self.unmarked(newCapacity)
         // realloc locks the block's arena, which may be another core's. Small blocks come from the thread's own cache.
         if newCapacity <= 1024, max(capacity, newCapacity) < Self.markableMin, let old = unsafe base,
@@ -148,7 +150,7 @@ import Glibc
     // MARK: Marking
 
     // An address does not identify memory: after free or realloc it may have other pages. Code that registers the pages with the
-    // kernel marks the buffer instead. Large buffers get an even capacity and some spare bytes behind it. A marked one has an odd
+    // kernel, or has mapped them, marks the buffer instead. Large buffers get an even capacity and some spare bytes behind it. A marked one has an odd
     // capacity and the mark in those bytes, so the struct needs no field for it and every reallocation clears it.
 
     /// The smallest capacity that can be marked.

@@ -89,6 +89,8 @@ package struct CoreCaching {
     var trackerSerial = 0
     /// The command that is being routed is a tracked read of one key of another core.
     package var tracksHop = false
+    /// It is a tracked read whose keys have been entered already, ahead of its connection's writes in the wave.
+    package var hasTrackedAtOnce = false
     /// By owner: reads of this turn, in mail that has not left yet.
     var openReads = FlatMap<Int, TrackedReads>()
     /// Invalidations that cannot be written yet, each within `Invalidation.bytesMax`.

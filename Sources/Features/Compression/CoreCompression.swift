@@ -41,8 +41,6 @@ package struct CoreCompression {
     /// The shard's counters when a write last had a key evicted, and until when that counts as going on.
     private var eviction = (evicted: UInt64(0), changes: UInt64(0), until: Instant.past)
     private var fills = GroupFills()
-    /// The room that a write waits for although no limit is passed, and until when that counts.
-    private var wanted = (bytes: 0, until: Instant.past)
     /// How often this core counts among `freeingCores` until it has looked at that.
     private var looksOwed: UInt64 = 0
     private var countsAsFreeing = false
@@ -70,7 +68,6 @@ package struct CoreCompression {
     package mutating func run(on shard: inout Shard, in situation: MemorySituation, at instant: Instant) {
         fills.follow(shard, at: instant)
         self.situation = situation
-        if instant < wanted.until { self.situation.used += wanted.bytes }
         (self.situation.fullestGroupPercent, self.situation.fullestGroupBytes) = fills.fullest
         self.situation.stuckGroupPercent = fills.stuckPercent
         load.follow(isLoading: situation.isLoading && settings.isOn, used: shard.usedBytes)
@@ -97,25 +94,16 @@ package struct CoreCompression {
         }
     }
 
-    /// A write that nothing is evicted for needs so many bytes below `maxmemory`, or a copy finds a limit passed, which cores that sleep do
-    /// not know yet. If this returns true, the caller tells all cores `expectWrite`; the write waits for them from here on.
-    package mutating func requestRoom(_ bytes: Int, at instant: Instant) -> Bool {
-        let isNew =
-            bytes == 0
-            ? !hasAskedAllCores : bytes > wanted.bytes || instant.advanced(byMillis: 100) >= wanted.until
-        guard settings.isOn, isNew else { return false }
-        hasAskedAllCores = true
-        if bytes > 0 { wanted = (bytes, instant.advanced(byMillis: 1000)) }
+    /// A copy finds a limit passed, which cores that sleep do not know yet. If this returns true, the caller tells all cores
+    /// `expectWrite`; the copy waits for them from here on.
+    package mutating func requestRoom() -> Bool {
+        guard settings.isOn, !exchange(&hasAskedAllCores, with: true) else { return false }
         node.freeingCores.value.wrappingAdd(UInt64(coreCount), ordering: .relaxed)
         return true
     }
 
     /// `run` has to follow.
-    package mutating func expectWrite(of bytes: Int, at instant: Instant) {
-        looksOwed += 1
-        guard bytes > 0 else { return }
-        wanted = (instant < wanted.until ? max(bytes, wanted.bytes) : bytes, instant.advanced(byMillis: 1000))
-    }
+    package mutating func expectWrite() { looksOwed += 1 }
 
     /// The size of the shard at which a load ends its slice of this turn; nil while it waits for its values to be compressed. So data
     /// which fitted before fits again, however much a fast core can load in the time of a slice.

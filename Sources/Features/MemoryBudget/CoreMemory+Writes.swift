@@ -15,7 +15,10 @@ extension CoreMemory {
             $0.admit(write, mark: &mark, on: &shard, locks: locks, at: moment)
         }
         if verdict == .wait, mark != nil { marks[scope] = mark }
-        return verdict ?? .go
+        guard verdict == .refuse, scope == .all else { return verdict ?? .go }
+        let last = evictOwnKeys(for: write, on: &shard, at: moment)
+        if last == .refuse { whole.work.lackedRoomAt = moment.instant }
+        return last
     }
 
     /// What a write gets above a limit without anything being freed for it.
@@ -28,7 +31,7 @@ extension CoreMemory {
             strain = groups.evictors[group]?.strainOfOwner(for: kind, on: shard) ?? strain
         }
         let relief = Relief(hasVictims: hasKeysToEvict(in: scope, with: shard))
-        return WriteVerdict(for: kind, at: strain, under: settings.policy, with: relief)
+        return WriteVerdict(for: PendingWrite(kind), at: strain, under: settings.policy, with: relief)
     }
 
     /// Nil if the connection's request has not waited.
@@ -42,30 +45,26 @@ extension CoreMemory {
 
     /// How many results of this size a connection may have on their way to these groups.
     package func resultWindow(ofBytes bytes: Int, in written: [Int], on shard: borrowing Shard) -> Int {
-        func room(under pressure: MemoryPressure) -> Int {
-            max(pressure.thresholds.lag, (pressure.limit - pressure.used) / 8)
-        }
-        var least = room(under: whole.pressure(of: shard))
-        for group in written {
-            if let evictor = groups.evictors[group] {
-                least = min(least, room(under: evictor.pressure(of: shard)))
-            }
-        }
-        return max(1, least / max(1, bytes))
+        let room = least(in: written, on: shard) { max($0.thresholds.lag, ($0.limit - $0.used) / 8) }
+        return max(1, room / max(1, bytes))
     }
 
     /// Whether so many bytes can count twice for a moment, for the node and these groups: they start no eviction, or fit into what
     /// eviction keeps free.
     package func mayCountTwice(_ bytes: Int, in written: [Int], on shard: borrowing Shard) -> Bool {
-        func fits(under pressure: MemoryPressure) -> Bool {
-            bytes <= max(pressure.thresholds.headroom, pressure.thresholds.evictionStart - pressure.used)
-        }
-        for group in written {
-            if let evictor = groups.evictors[group], !fits(under: evictor.pressure(of: shard)) {
-                return false
+        bytes
+            <= least(in: written, on: shard) {
+                max($0.thresholds.headroom, $0.thresholds.evictionStart - $0.used)
             }
+    }
+
+    /// The least room under `maxmemory` and the limits of some groups.
+    private func least(in written: [Int], on shard: borrowing Shard, room: (MemoryPressure) -> Int) -> Int {
+        var least = room(whole.pressure(of: shard))
+        for group in written {
+            if let evictor = groups.evictors[group] { least = min(least, room(evictor.pressure(of: shard))) }
         }
-        return fits(under: whole.pressure(of: shard))
+        return least
     }
 
     /// Whether any core has a key that may go for a limit.

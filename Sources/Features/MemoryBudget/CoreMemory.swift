@@ -115,7 +115,6 @@ package struct CoreMemory {
         let old = exchange(&settings, with: new)
         whole.apply(new, on: shard, at: instant)
         if new.limited(to: 0) != old.limited(to: 0) { applyToGroups(on: &shard, at: instant) }
-        if new.residentLimit == 0, !new.compaction.isActive { shard.limitSpare(to: .max, ahead: .max) }
         reconsiderCompaction(on: &shard, at: instant)
     }
 

@@ -37,6 +37,8 @@ package final class NodeMemory: Sendable {
     let panels: [MemoryPanel]
     let eviction: NodeEviction
     let groups: NodeGroupLimits
+    /// The memory limit of the process's cgroup.
+    let containerBytes: Int
     private let paddingBefore = SIMD8<UInt64>()
     private let startup = Atomic<Int>(0)
     private let peak = Atomic<Int>(0)
@@ -47,7 +49,8 @@ package final class NodeMemory: Sendable {
     /// Bytes that a core holds back without a limit, where only the peak reads the totals.
     static let stepWithoutLimit = 64 << 10
 
-    package init(coreCount: Int) {
+    package init(coreCount: Int, containerBytes: Int = .max) {
+        self.containerBytes = containerBytes
         panels = (0..<coreCount).map { _ in MemoryPanel() }
         eviction = NodeEviction(coreCount: coreCount)
         groups = NodeGroupLimits(coreCount: coreCount)

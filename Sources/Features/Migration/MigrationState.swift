@@ -73,8 +73,6 @@ package struct MigrationState: ~Copyable {
     var transfers: [UInt64: KeyTransfer] = [:]
     var endingTransfers: [UInt64: (transfer: KeyTransfer, coresLeft: Int)] = [:]
     var transfersBegun: UInt64 = 0
-    /// The warning about lost field TTLs is logged once a minute at most.
-    var nextWarningAt = Int64.min
     /// Links kept for the next MIGRATE.
     var idleLinks: [(destination: KeyTransfer.Destination, link: Link, end: Int64)] = []
     /// The large keys that this core is sending, for MIGRATE, a slot migration or region links.

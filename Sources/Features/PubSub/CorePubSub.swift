@@ -5,7 +5,7 @@ import Wire
 /// One core's subscribers, and its messages on their way to other cores. Lives on that core.
 package struct CorePubSub: ~Copyable {
     package enum Message: Sendable {
-        /// A turn's messages of another core.
+        /// A turn's messages of some core.
         case batch(BatchID, [Publication])
         /// A core has handled a batch. `receivers` counts its subscribers by message, or is empty.
         case delivered(number: UInt64, receivers: [Int])
@@ -14,6 +14,8 @@ package struct CorePubSub: ~Copyable {
     }
 
     package enum Request {
+        /// Send it behind a fence, so that all these cores have one order of such messages. This one may be among them.
+        case sendInOrder(Message, to: [Int])
         /// Write the messages to this core's subscribers, then call `acknowledge`.
         case deliver(BatchID, [Publication])
         /// Answer with `Message.delivered` once the cluster bus has room for more messages.
@@ -37,6 +39,8 @@ package struct CorePubSub: ~Copyable {
         /// By message: how many clients have received it so far, and who waits for that number.
         var receivers: [Int] = []
         var publishers: [PendingReply?] = []
+        /// The messages before this one concern only this core, and have been delivered.
+        var firstSent: Int?
         var bytes = 0
         var coresAwaited = 0
         /// The publishers also wait until core 0 has taken the messages for the cluster bus, which bounds its queue.
@@ -61,6 +65,8 @@ package struct CorePubSub: ~Copyable {
     private var open = Batch()
     private var sent: [UInt64: Batch] = [:]
     private var batchCount: UInt64 = 0
+    /// Batches that this core has sent to itself, and not received yet.
+    private var ownBatchCount = 0
     private var sentBytes = 0
     private var isDropping = false
     /// Unanswered PUBLISH commands by client.
@@ -103,16 +109,20 @@ package struct CorePubSub: ~Copyable {
     /// How many of a client's PUBLISH commands wait for other cores; nil for none.
     package func unansweredCount(of client: ClientID) -> Int? { unanswered[client] }
 
-    /// Whether this core's count of receivers is the reply to a client's PUBLISH. If not, `enqueue` follows.
-    /// - Parameter message: nil for any.
-    package func canAnswerAtOnce(_ client: ClientID, for message: Publication? = nil, awaitsBus: Bool) -> Bool
-    {
-        !otherCoresListen(to: message) && !awaitsBus && unanswered[client] == nil
+    /// Whether this core's subscribers may get a message now. If other cores have subscribers too, all get it in the turn's batch.
+    package func deliversAtOnce(_ message: Publication) -> Bool {
+        open.firstSent == nil && ownBatchCount == 0 && !otherCoresListen(to: message)
     }
 
-    /// Passes on a message that has reached so many of this core's subscribers. The publisher is answered with the node's count.
+    /// Whether the publisher of a message that has been delivered at once may have its reply. If not, `enqueue` follows.
+    package func canAnswerAtOnce(_ client: ClientID, awaitsBus: Bool) -> Bool {
+        !awaitsBus && unanswered[client] == nil
+    }
+
+    /// The publisher is answered with the node's count of receivers.
+    /// - Parameter receivers: nil unless the message has been delivered at once.
     package mutating func enqueue(
-        _ message: Publication, receivers: Int, publisher: PendingReply, awaitsBus: Bool
+        _ message: Publication, receivers: Int?, publisher: PendingReply, awaitsBus: Bool
     ) {
         if awaitsBus { open.awaitsBus = true }
         unanswered[publisher.client, default: 0] += 1
@@ -121,9 +131,8 @@ package struct CorePubSub: ~Copyable {
 
     /// Passes on a message whose receivers are not counted. Returns false when it begins to drop messages, which adds actions.
     package mutating func forward(_ message: Publication) -> Bool {
-        guard otherCoresListen(to: message) else { return true }
         let wasDropping = exchange(&isDropping, with: sentBytes > sentBytesMax)
-        if !isDropping { append(message, receivers: 0, publisher: nil) }
+        if !isDropping { append(message, receivers: nil, publisher: nil) }
         guard isDropping, !wasDropping else { return true }
         actions.request(
             .warn("pub/sub: other cores cannot keep up with this core's messages; disconnecting subscribers"))
@@ -131,14 +140,15 @@ package struct CorePubSub: ~Copyable {
         return false
     }
 
-    private func otherCoresListen(to message: Publication?) -> Bool {
+    private func otherCoresListen(to message: Publication) -> Bool {
         guard directory.listeningCoreCount > (subscriptions.isEmpty ? 0 : 1) else { return false }
-        return directory.hasListener(among: message.map(directory.candidates) ?? .max, except: id.index)
+        return directory.hasListener(among: directory.candidates(for: message), except: id.index)
     }
 
-    private mutating func append(_ message: Publication, receivers: Int, publisher: PendingReply?) {
+    private mutating func append(_ message: Publication, receivers: Int?, publisher: PendingReply?) {
+        if receivers == nil, open.firstSent == nil { open.firstSent = open.messages.count }
         open.messages.append(message)
-        open.receivers.append(receivers)
+        open.receivers.append(receivers ?? 0)
         open.publishers.append(publisher)
         open.bytes += message.byteCount
         hasWork = true
@@ -152,9 +162,9 @@ package struct CorePubSub: ~Copyable {
         guard !open.messages.isEmpty else { return }
         var batch = exchange(&open, with: Batch())
         batchCount += 1
-        let (number, own) = (batchCount, id.index)
-        let candidates = batch.messages.reduce(0) { $0 | directory.candidates(for: $1) }
-        let cores = directory.listeningCores(among: candidates, except: own)
+        let (number, messages) = (batchCount, Array(batch.messages.dropFirst(batch.firstSent ?? .max)))
+        let cores = directory.listeningCores(among: messages.reduce(0) { $0 | directory.candidates(for: $1) })
+        if cores.contains(id.index) { ownBatchCount += 1 }
         batch.coresAwaited = max(1, cores.count + (batch.awaitsBus ? 1 : 0))
         sent[number] = batch
         sentBytes += batch.bytes
@@ -163,19 +173,21 @@ package struct CorePubSub: ~Copyable {
         } else if cores.isEmpty {
             actions.append(.send(.delivered(number: number, receivers: []), to: id))
         }
-        let message = Message.batch(BatchID(origin: id, number: number), batch.messages)
-        for core in cores { actions.append(.send(message, to: CoreID(core))) }
+        guard !cores.isEmpty else { return }
+        actions.request(.sendInOrder(.batch(BatchID(origin: id, number: number), messages), to: cores))
     }
 
     package mutating func receive(_ message: Message) {
         switch message {
-        case .batch(let batch, let messages): actions.request(.deliver(batch, messages))
+        case .batch(let batch, let messages):
+            if batch.origin == id { ownBatchCount -= 1 }
+            actions.request(.deliver(batch, messages))
         case .delivered(let number, let receivers): delivered(number, to: receivers)
         case .disconnectSubscribers: actions.request(.disconnect(subscriptions.allClients))
         }
     }
 
-    /// The messages of another core's batch have reached so many subscribers each.
+    /// The messages of a batch have reached so many subscribers each.
     package mutating func acknowledge(_ batch: BatchID, receivers: [Int]) {
         actions.append(.send(.delivered(number: batch.number, receivers: receivers), to: batch.origin))
     }
@@ -184,7 +196,7 @@ package struct CorePubSub: ~Copyable {
         guard var batch = sent.removeValue(forKey: number) else {
             preconditionFailure("a batch of messages is answered once by each core")
         }
-        for (place, count) in receivers.enumerated() { batch.receivers[place] += count }
+        for (place, count) in zip((batch.firstSent ?? 0)..., receivers) { batch.receivers[place] += count }
         batch.coresAwaited -= 1
         guard batch.coresAwaited == 0 else { return sent[number] = batch }
         sentBytes -= batch.bytes

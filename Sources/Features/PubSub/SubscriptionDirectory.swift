@@ -58,13 +58,12 @@ package final class SubscriptionDirectory: Sendable {
     package var listeningCores: [Int] { listeningCores(among: .max) }
 
     /// Those of them that have their bit in a result of `candidates`.
-    func listeningCores(among candidates: UInt64, except own: Int? = nil) -> [Int] {
+    func listeningCores(among candidates: UInt64) -> [Int] {
         var cores: [Int] = []
         for index in 0..<16 where candidates != 0 {
             var word = listening[index].load(ordering: .acquiring) & candidates
             while word != 0 {
-                let core = index * 64 + word.trailingZeroBitCount
-                if core != own { cores.append(core) }
+                cores.append(index * 64 + word.trailingZeroBitCount)
                 word &= word - 1
             }
         }

@@ -40,7 +40,6 @@ package struct ReplicationMessage: Sendable {
 
         // The primary's side.
         case sync(SyncRequest, isFailover: Bool)
-        case repeatFieldTTLs
         case adoptReplica(SyncRequest)
         case startFeed(ClientID, FeedStart)
         case feedsChanged(on: CoreID, hasPlainFeeds: Bool)
@@ -113,7 +112,6 @@ extension ReplicationState {
 
         case .sync(let request, let isFailover):
             if isFailover { takeOver(for: request, &links) } else { admitReplica(request) }
-        case .repeatFieldTTLs: request(.repeatFieldTTLs)
         case .adoptReplica(let replica): request(.adoptReplica(replica))
         case .startFeed(let client, let start): startFeed(on: client, with: start)
         case .feedsChanged(let core, let hasPlainFeeds): noteFeeds(on: core, arePlain: hasPlainFeeds)

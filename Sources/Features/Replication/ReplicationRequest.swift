@@ -15,8 +15,6 @@ package enum ReplicationRequest {
     case reapplySettings
     /// Whether this core's writes go to the journal for replicas. Asked in an all-shard step only.
     case setJournaling(Bool)
-    /// A replica needs the TTLs of hash fields repeated after each write to them.
-    case repeatFieldTTLs
     case setFailoverPause(Bool)
     case publishKeyCount
     /// The value that CONFIG GET and CONFIG REWRITE show for `replicaof`.

@@ -26,7 +26,7 @@ package struct ReplicationState: ~Copyable {
     package var importMode = ImportMode()
     /// Used on the first core only. Set while this primary's data may be older than its replicas'.
     package var refusesSync = false
-    var isLinkUp = false
+    package internal(set) var isLinkUp = false
     var isPausedForFailover = false
 
     package var inputs = ReplicationInputs(moment: Moment(now: UnixMillis(rawValue: 0), instant: .past))

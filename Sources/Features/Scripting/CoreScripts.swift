@@ -245,7 +245,8 @@ extension Script {
     {
         if reach != .unknown { return reach == .declared }
         guard keyCount > 0, !flags.contains(.allowCrossSlotKeys) else { return false }
-        if isInCluster { return true }
+        // Redis, too, refuses such a script a key of another slot.
+        if isInCluster, !flags.mayCrossSlots { return true }
         guard trustsHashTags, let tag = Self.hashTag(of: arguments[3]) else { return false }
         for key in 4..<(3 + keyCount) where Self.hashTag(of: arguments[key]) != tag { return false }
         return true

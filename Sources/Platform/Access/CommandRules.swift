@@ -17,6 +17,12 @@ struct CommandRules: Sendable {
 
     var allowsAll: Bool { !allowed.contains(false) }
 
+    /// The rules deny `SLOWLOG GET` and do not name Valkey's `COMMANDLOG`, which shows the same. So they were written for Redis.
+    var withholdsSlowLog: Bool {
+        !allowed[CommandCatalog.index(of: SubcommandID.slowlogGet)]
+            && !words.contains { $0.starts(with: "+commandlog".utf8) }
+    }
+
     func allows(_ index: Int) -> Bool { allowed[index] }
 
     func allows(_ index: Int, _ arguments: borrowing Arguments) -> Bool {

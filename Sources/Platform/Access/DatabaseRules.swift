@@ -34,12 +34,14 @@ struct DatabaseRules: Sendable {
     /// - Parameter selected: the client's database.
     func check(_ spec: CommandSpec, _ arguments: borrowing Arguments, selected: Int) -> Denial? {
         guard let numbers else { return nil }
-        let isForAll = spec.id == .flushall || spec.id == .hotkeys || spec.subcommand == .clusterFlushSlot
-        let usesSelected =
-            spec.id != .swapdb
-            && (!spec.flags.isDisjoint(with: [.write, .readonly]) || spec.id == .watch)
-        // Memcached has only database 0.
-        if isForAll || usesSelected && !numbers.contains(spec.id == .mcflush ? 0 : selected) {
+        let isAllowed =
+            switch Reach(of: spec) {
+            case .none: true
+            case .selected: numbers.contains(selected)
+            case .first: numbers.contains(0)
+            case .all: false
+            }
+        if !isAllowed {
             return Denial(reason: .database, object: Array(spec.name.utf8))
         }
         for index in Self.indicesOfDatabases(spec.id, arguments) {
@@ -64,6 +66,30 @@ struct DatabaseRules: Sendable {
             }
             return indices
         default: return []
+        }
+    }
+}
+
+extension DatabaseRules {
+    /// The databases whose data a command shows, changes or moves, besides those that its arguments name.
+    private enum Reach {
+        case none, selected, first, all
+
+        init(of spec: CommandSpec) {
+            self =
+                switch (spec.id, spec.subcommand) {
+                case (.flushall, _), (.hotkeys, _), (.trimslots, _), (.debug, _), (.monitor, _), (.sync, _),
+                    (.psync, _),
+                    (.replicaof, _), (.slaveof, _), (.failover, _), (_, .regionHello), (_, .regionActivate),
+                    (_, .slowlogGet), (_, .commandlogGet), (_, .clusterFlushSlot):
+                    .all
+                // Memcached and a cluster have only database 0.
+                case (.mcflush, _), (_, .clusterCountKeysInSlot), (_, .clusterGetKeysInSlot): .first
+                case (.cluster, _): spec.flags.contains(.admin) ? .first : .none
+                case (.swapdb, _): .none
+                case (.watch, _): .selected
+                default: spec.flags.isDisjoint(with: [.write, .readonly]) ? .none : .selected
+                }
         }
     }
 }

@@ -3,6 +3,7 @@ package struct Denial: Sendable, Equatable {
     /// The raw value is the `reason` of ACL LOG.
     package enum Reason: String, Sendable, CaseIterable {
         case auth, command, key, channel, database
+        case certificate = "tls-cert"
     }
 
     package let reason: Reason
@@ -16,11 +17,14 @@ package struct Denial: Sendable, Equatable {
     /// A wrong password, or a user that is unknown or disabled.
     package static let failedLogin = Denial(reason: .auth, object: Array("auth".utf8))
 
+    /// A client's certificate names no enabled user. It is only logged.
+    package static let unknownCertificate = Denial(reason: .certificate, object: [])
+
     /// The error reply to a client.
     package var error: String {
         if let sortError { return sortError }
         return switch reason {
-        case .auth: "WRONGPASS invalid username-password pair or user is disabled."
+        case .auth, .certificate: "WRONGPASS invalid username-password pair or user is disabled."
         case .command: "NOPERM this user has no permissions to run the '\(object.text)' command"
         case .database: "NOPERM No permissions to access database"
         case .key, .channel:
@@ -32,7 +36,7 @@ package struct Denial: Sendable, Equatable {
     package var transactionError: String {
         let cause =
             switch reason {
-            case .auth, .command: "no permission to execute the command or subcommand"
+            case .auth, .certificate, .command: "no permission to execute the command or subcommand"
             case .database: "no permission to access the database"
             case .key: "no permission to touch the specified keys"
             case .channel: "no permission to access one of the channels used as arguments"
@@ -47,7 +51,7 @@ package struct Denial: Sendable, Equatable {
         if let sortError { return sortError }
         let action =
             switch reason {
-            case .auth, .command: "run this command or subcommand"
+            case .auth, .certificate, .command: "run this command or subcommand"
             case .database: "access the database"
             case .key: "access at least one of the keys mentioned in the command arguments"
             case .channel: "publish to the channel mentioned in the command"

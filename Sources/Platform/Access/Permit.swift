@@ -17,7 +17,7 @@ struct Permit: Sendable {
         let profile = CommandTable.profile(of: spec.id)
         let namesKeys = profile.flags.contains(.movableKeys) || profile.keys.first > 0 || spec.id == .watch
         return spec.keySpecs.count <= (namesKeys ? 2 : 0) && !spec.id.isContainer && !spec.id.invalidatesTags
-            && ![.mcflush, .leaseVoid, .migrate, .sort, .sortRO].contains(spec.id)
+            && ![.mcflush, .mcstats, .restorePiece, .leaseVoid, .migrate, .sort, .sortRO].contains(spec.id)
             && !channelCommands.contains(spec.id)
     }.map { CommandCatalog.index(of: $0.id) }
 

@@ -65,9 +65,11 @@ extension Selector {
         guard commands.allows(index, arguments) || CommandCatalog.specs[index].flags.contains(.noAuth) else {
             return Denial(reason: .command, object: Array(CommandCatalog.specs[index].name.utf8))
         }
-        // Memcached's delayed `flush_all` is a FLUSHDB that runs later, without a client.
-        if command == .mcflush, !commands.allows(CommandCatalog.index(of: CommandID.flushdb)) {
-            return Denial(reason: .command, object: Array("flushdb".utf8))
+        if let counterpart = Self.counterpart(of: command, arguments), !commands.allows(counterpart) {
+            return Denial(reason: .command, object: Array(CommandCatalog.specs[counterpart].name.utf8))
+        }
+        if CommandCatalog.specs[index].subcommand == .commandlogGet, commands.withholdsSlowLog {
+            return Denial(reason: .command, object: Array(CommandCatalog.specs[index].name.utf8))
         }
         if databases.numbers != nil,
             let denial = databases.check(CommandCatalog.specs[index], arguments, selected: database)
@@ -81,6 +83,17 @@ extension Selector {
         if !hasAllKeys, let denial = checkTags(command, arguments) { return denial }
         if !hasAllChannels, let denial = checkChannels(command, arguments) { return denial }
         return command == .sort || command == .sortRO ? checkSortPatterns(arguments) : nil
+    }
+
+    /// The command of Redis whose work one of ours does. Rules that were written for Redis know only that one, so it must be allowed too.
+    private static func counterpart(of command: CommandID, _ arguments: borrowing Arguments) -> Int? {
+        switch command {
+        case .mcflush: CommandCatalog.index(of: CommandID.flushdb)
+        case .restorePiece: CommandCatalog.index(of: CommandID.restore)
+        case .mcstats where arguments.count > 1 && arguments[1].spells("reset"):
+            CommandCatalog.index(of: SubcommandID.configResetStat)
+        default: nil
+        }
     }
 
     private func checkKeys(_ index: Int, _ arguments: borrowing Arguments) -> Denial? {

@@ -21,6 +21,14 @@ extension SettingsStore {
         return !password.isEmpty && !users.defaultUser.has(password: Array(password.utf8))
     }
 
+    /// The command line has another `requirepass`, which beats the file's. Only a `user` line can keep it from coming back.
+    var isPasswordOverriddenAtStart: Bool {
+        guard let given = origin?.line.options.last(where: { $0.name.lowercased() == "requirepass" }) else {
+            return false
+        }
+        return given.values != [self["requirepass"]] && !users.defaultUser.needsNoPassword
+    }
+
     /// The users that there are if no line says otherwise.
     var impliedUsers: UserTable {
         var implied = UserTable()

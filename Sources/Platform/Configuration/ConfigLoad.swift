@@ -295,6 +295,9 @@ extension Directive {
                 throw Complaint("separate names by spaces, and by no other whitespace")
             }
         }
+        if name == "locale-collate", !["", "c", "posix", "c.utf-8", "c.utf8"].contains(text.lowercased()) {
+            throw Complaint("only C is supported: strings are always compared by their bytes")
+        }
         if case .refused(let reason) = standing, text != defaultText {
             throw Complaint("only the default (\(ConfigLine.quoted(defaultText))) is supported: \(reason)")
         }

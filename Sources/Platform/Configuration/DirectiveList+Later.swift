@@ -10,7 +10,7 @@ extension Directive {
         static let hotKeys = "hot keys have directives of their own"
         static let reserve = "maxclients-reserve keeps places for operators"
         static let oneCertificate = "a node has one server certificate"
-        static let stored = "the slow log keeps what Redis 7.0 kept"
+        static let oneAddress = "clients are told the address that other nodes use"
     }
 
     static let laterDirectives: [Directive] =
@@ -77,10 +77,11 @@ extension Directive {
             "sizes of keys in INFO"),
         .init("lookahead", .natural, "16", .live, .accepted(Later.defaults), .clients, "requests read ahead"),
         .init(
-            "slowlog-entry-max-argc", .natural, "32", .live, .accepted(Later.stored), .logs, "arguments kept"),
+            "slowlog-entry-max-argc", .integer(2...Int64(Int32.max)), "32", .live, .honoured, .logs,
+            "arguments that an entry of the slow log keeps"),
         .init(
-            "slowlog-entry-max-string-len", .natural, "128", .live, .accepted(Later.stored), .logs,
-            "bytes kept of each"),
+            "slowlog-entry-max-string-len", .integer(1...Int64.max), "128", .live, .honoured, .logs,
+            "bytes that it keeps of each argument"),
     ]
 
     private static let laterOfValkey: [Directive] = [
@@ -92,16 +93,16 @@ extension Directive {
             "active-defrag-cycle-us", .natural, "500", .live, .accepted(Reason.allocator), .memory,
             "length of a step"),
         .init(
-            "cluster-announce-client-ipv4", .text, "", .live, .accepted(Reason.cluster), .cluster,
+            "cluster-announce-client-ipv4", .text, "", .live, .refused(Later.oneAddress), .cluster,
             "address told to clients"),
         .init(
-            "cluster-announce-client-ipv6", .text, "", .live, .accepted(Reason.cluster), .cluster,
+            "cluster-announce-client-ipv6", .text, "", .live, .refused(Later.oneAddress), .cluster,
             "the same for IPv6"),
         .init(
-            "cluster-announce-client-port", .port, "0", .live, .accepted(Reason.cluster), .cluster,
+            "cluster-announce-client-port", .port, "0", .live, .refused(Later.oneAddress), .cluster,
             "port told to clients"),
         .init(
-            "cluster-announce-client-tls-port", .port, "0", .live, .accepted(Reason.cluster), .cluster,
+            "cluster-announce-client-tls-port", .port, "0", .live, .refused(Later.oneAddress), .cluster,
             "the same for TLS"),
         .init(
             "cluster-blacklist-ttl", .natural, "60", .live, .honoured, .cluster,
@@ -111,7 +112,7 @@ extension Directive {
             .accepted(Reason.cluster),
             .cluster, "whether a node stops when it cannot save its configuration"),
         .init(
-            "cluster-databases", .natural, "1", .atStart, .accepted(Reason.cluster), .cluster,
+            "cluster-databases", .natural, "1", .atStart, .refused("a cluster has only database 0"), .cluster,
             "databases in a cluster"),
         .init(
             "cluster-manual-failover-timeout", .natural, "5000", .live, .honoured, .cluster,

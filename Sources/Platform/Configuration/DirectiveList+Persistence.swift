@@ -46,7 +46,7 @@ extension Directive {
             "aof-checksums", .flag, "yes", .live, .honoured, .persistence,
             "add checksums to the AOF, as comments that Redis skips"),
         .init(
-            "aof-disable-auto-gc", .flag, "no", .live, .accepted("replaced AOF files are removed at once"),
+            "aof-disable-auto-gc", .flag, "no", .live, .refused("replaced AOF files are removed at once"),
             .persistence,
             "keep old log files"),
         .init(
@@ -77,10 +77,12 @@ extension Directive {
             "debug-hold-load", .flag, "no", .atStart, .honoured, .persistence,
             "start with the hold point load held, until DEBUG POINT RELEASE: for tests"),
         .init(
-            "rdb-del-sync-files", .flag, "no", .live, .accepted(Reason.disk), .persistence,
+            "rdb-del-sync-files", .flag, "no", .live,
+            .accepted("the files of a full sync are always deleted when it ends"), .persistence,
             "delete files that only replication needed"),
         .init(
-            "sanitize-dump-payload", .choice(["no", "yes", "clients"]), "no", .live, .accepted(Reason.disk),
+            "sanitize-dump-payload", .choice(["no", "yes", "clients"]), "no", .live,
+            .accepted("payloads and files are always checked in full"),
             .persistence, "check what RESTORE brings in full"),
         .init(
             "stop-writes-on-bgsave-error", .flag, "yes", .live, .honoured, .persistence,

@@ -31,7 +31,8 @@ extension Directive {
             "local address of the connections that the node opens; empty: the kernel chooses"),
         .init(
             "socket-mark-id", .integer(0...4_294_967_295), "0", .atStart,
-            .accepted("packets are not marked"), .network, "mark that listening sockets put on packets"),
+            .refused("packets are not marked, so no firewall or routing rule would match them"), .network,
+            "mark that listening sockets put on packets"),
     ]
 
     static let securityDirectives: [Directive] = [
@@ -54,7 +55,7 @@ extension Directive {
     static let coreDirectives: [Directive] = [
         .init(
             "cpus", .cpuList, "", .atStart, .honoured, .cores,
-            "CPUs to run shards on, such as 0-3,8; empty: all available, up to the cgroup quota. Kernel file I/O uses the others"
+            "CPUs to run shards on, such as 0-3,8; empty: all available, within the cgroup's limits. Kernel file I/O uses the others"
         ),
         .init(
             "io-backend", .choice(["auto", "io_uring", "epoll"]), "auto", .atStart, .honoured, .cores,
@@ -257,8 +258,8 @@ extension Directive {
             .clients,
             "maximum size of one request argument"),
         .init(
-            "pipeline-order", .choice(["parallel", "strict"]), "parallel", .live, .honoured, .clients,
-            "parallel: cores run their parts of a pipeline at the same time; strict: in Redis's order, but slower"
+            "pipeline-order", .choice(["auto", "parallel", "strict"]), "auto", .live, .honoured, .clients,
+            "strict: a pipeline takes effect in its order; parallel: only for each key; auto: parallel in cluster mode, else strict"
         ),
         .init(
             "notify-keyspace-events", .keyspaceEvents, "", .live, .honoured, .clients,

@@ -38,14 +38,12 @@ extension Directive {
         .init(
             "max-new-tls-connections-per-cycle", .natural, "1", .live,
             .accepted("handshakes run on their own threads"), .tls, "TLS connections accepted at a time"),
-        .init(
-            "tls-auth-clients-user", .text, "off", .live,
-            .accepted("a certificate does not log a client in; use AUTH"), .tls,
-            "user by a field of the certificate"),
-        .init(
+        tls(
+            "tls-auth-clients-user", .choice(["CN", "URI", "off"]), "off", .live,
+            "log a client in as the user that its certificate names: CN, URI or off"),
+        tls(
             "tls-auto-reload-interval", .natural, "0", .live,
-            .accepted("reload certificates with CONFIG SET or SIGHUP"), .tls,
-            "seconds between certificate reloads"),
+            "seconds after which the certificate files are read again; 0: never"),
     ]
 
     private static func tls(_ name: String, _ kind: Kind, _ value: String, _ change: Change, _ help: String)

@@ -57,7 +57,6 @@ extension Directive {
 
 /// Why a Redis directive has no effect here: said once, so that the notes at the start can be grouped.
 enum Reason {
-    static let disk = "it does not affect Coronet's files"
     static let replication =
         "a full sync starts at once, without a file; links are plain TCP or TLS"
     static let cluster = "this cluster feature is not implemented"

@@ -62,7 +62,9 @@ extension Settings {
             (try? BufferLimits(store["client-output-buffer-limit"])) ?? BufferLimits.none
         queryBufferLimitBytes = store.integer("client-query-buffer-limit")
         maxBulkBytes = store.integer("proto-max-bulk-len")
-        hasStrictPipelineOrder = store["pipeline-order"] == "strict"
+        hasStrictPipelineOrder =
+            store["pipeline-order"] == "auto"
+            ? !store.flag("cluster-enabled") : store["pipeline-order"] == "strict"
 
         reportsCrashes = store.flag("crash-log-enabled")
         logLevel = LogLevel(rawValue: store["loglevel"]) ?? .notice

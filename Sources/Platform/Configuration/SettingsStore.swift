@@ -138,6 +138,9 @@ public struct SettingsStore: Sendable {
         if self["dbfilename"].isEmpty, !self["save"].isEmpty {
             notes.append("accepted without effect (dbfilename is empty): save")
         }
+        if origin != nil, hasStaleRequirepass {
+            notes.append("accepted without effect (the user default has its own line or rules): requirepass")
+        }
         return notes
     }
 }

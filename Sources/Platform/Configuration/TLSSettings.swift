@@ -1,5 +1,11 @@
 /// Which connections use TLS. Certificates and ciphers are read from the store when they are loaded.
 package struct TLSSettings: Sendable, Equatable {
+    /// The part of a client's certificate that names its user.
+    package enum UserField: String, Sendable {
+        case commonName = "CN"
+        case uri = "URI"
+    }
+
     /// 0: off.
     package let port: UInt16
     /// The TLS port of core 0; 0 if the cores have none.
@@ -11,6 +17,8 @@ package struct TLSSettings: Sendable, Equatable {
     package let coversCluster: Bool
     /// `cluster-announce-tls-port`; 0: the real one.
     package let announcedPort: UInt16
+    /// `tls-auth-clients-user`; nil if it is off.
+    package let userField: UserField?
 
     package init(_ store: SettingsStore = SettingsStore()) {
         port = store.integer("tls-port")
@@ -23,5 +31,6 @@ package struct TLSSettings: Sendable, Equatable {
         coversReplication = store.flag("tls-replication")
         coversCluster = store.flag("tls-cluster")
         announcedPort = store.integer("cluster-announce-tls-port")
+        userField = UserField(rawValue: store["tls-auth-clients-user"])
     }
 }

@@ -7,6 +7,17 @@ package struct TrafficSettings: Sendable, Equatable {
         package var entriesMax = 0
     }
 
+    /// How much of a request the slow log and the two other logs keep.
+    package struct EntryLimits: Sendable, Equatable {
+        /// The argument that says how many are missing counts too.
+        package var argumentsMax = 32
+        /// The note that says how many bytes are missing does not count.
+        package var argumentBytesMax = 128
+
+        package init() {}
+    }
+
+    package var entryLimits = EntryLimits()
     package var largeRequests = Log()
     package var largeReplies = Log()
     /// `cluster-slot-stats-enabled`, in cluster mode.
@@ -24,6 +35,8 @@ package struct TrafficSettings: Sendable, Equatable {
                 entriesMax: store.integer("commandlog-large-\(kind)-max-len"))
         }
         (largeRequests, largeReplies) = (log("request"), log("reply"))
+        entryLimits.argumentsMax = store.integer("slowlog-entry-max-argc")
+        entryLimits.argumentBytesMax = store.integer("slowlog-entry-max-string-len")
         let counted =
             store.flag("cluster-enabled") ? store["cluster-slot-stats-enabled"].split(separator: " ") : []
         countsSlotTime = counted.contains("yes") || counted.contains("cpu")

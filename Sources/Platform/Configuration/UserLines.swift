@@ -1,8 +1,8 @@
 import Access
 import Wire
 
-/// The `user` lines of a configuration. They are applied last, because `acl-pubsub-default` and `requirepass` may follow
-/// them. Their words are bytes, since a key pattern need not be UTF-8.
+/// The `user` lines of a configuration. They are applied last: `acl-pubsub-default` may follow them, and as in Redis, a line for
+/// `default` overrides `requirepass`. Their words are bytes, since a key pattern need not be UTF-8.
 struct UserLines {
     private var lines: [(name: [UInt8], rules: [[UInt8]], place: String)] = []
     private var names: Set<[UInt8]> = []
@@ -51,8 +51,6 @@ struct UserLines {
             try store.refuseOpenDefaultUser(in: users, place: line.place)
         }
         store.users = users
-        // The line holds the hash from the last CONFIG REWRITE; `requirepass` has been edited since.
-        if store.hasStaleRequirepass { store.users.setDefaultPassword(store["requirepass"]) }
     }
 
     /// Redis 6.0 writes an unrestricted default user without a channel rule.
@@ -66,7 +64,7 @@ struct UserLines {
     /// The lines that CONFIG REWRITE writes.
     static func texts(of store: SettingsStore, besides included: [[UInt8]: [[UInt8]]]) -> [String] {
         guard store.aclPath == nil else { return [] }
-        let implied = store.impliedUsers.defaultUser.words
+        let implied = store.isPasswordOverriddenAtStart ? nil : store.impliedUsers.defaultUser.words
         // Only the default user may have two lines.
         return store.users.all.map(\.words).filter {
             $0[1] == User.defaultName ? $0 != included[$0[1]] ?? implied : included[$0[1]] == nil

@@ -22,18 +22,10 @@ package struct SyncTarget: Sendable {
 /// How the snapshot for a `SyncTarget` ended. Its pipe is still open.
 package enum SyncOutcome: Equatable, Sendable {
     /// The pipe has all of the snapshot but its last bytes, `end`.
-    case streamed(end: [UInt8], hasFieldTTLs: Bool)
+    case streamed(end: [UInt8])
     /// The file is complete. Replication sends and removes it.
-    case written(path: String, length: Int, hasFieldTTLs: Bool)
+    case written(path: String, length: Int)
     case failed(String)
-
-    /// Whether the snapshot is complete and has hash fields that expire.
-    package var hasFieldTTLs: Bool {
-        switch self {
-        case .streamed(_, let hasFieldTTLs), .written(_, _, let hasFieldTTLs): hasFieldTTLs
-        case .failed: false
-        }
-    }
 }
 
 /// Where a replica's cores find the primary's snapshot: its first `fileBytes` in a file, the rest in a pipe.

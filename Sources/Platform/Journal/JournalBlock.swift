@@ -58,6 +58,15 @@ package struct JournalBlock: ~Copyable, Sendable {
         contents.withLock { $0.publish(to: journal, for: audience) }
     }
 
+    /// Moves its commands to the end of another block, which is not published yet.
+    package func move(to other: borrowing JournalBlock) {
+        var moved = contents.withLock { exchange(&$0, with: Contents()) }
+        guard moved.commandCount > 0 else { return }
+        moved.bytes.removePrefix(Self.multi.utf8CodeUnitCount)
+        let isAdded = other.add(moved.bytes.bytes, count: moved.commandCount, databases: moved.databases)
+        precondition(isAdded, "a block is published after all its parts")
+    }
+
     /// Makes a published block ready for the next write under the same locks.
     package func reopen() { contents.withLock { $0 = Contents() } }
 }

@@ -62,6 +62,13 @@ import Wire
         return unsafe SSL_version(handle) == TLS1_3_VERSION && SSL_get_finished(handle, &unused, 0) == 0
     }
 
+    package var peerNames: CertificateNames? {
+        guard let handle = unsafe handle, let certificate = unsafe SSL_get0_peer_certificate(handle),
+            unsafe SSL_get_verify_result(handle) == X509_V_OK
+        else { return nil }
+        return unsafe CertificateNames(of: certificate)
+    }
+
     private func begin() -> Bool {
         unsafe handle = SSL_new(context.handle)
         guard unsafe handle != nil, let bio = unsafe MemoryTransport.method.flatMap({ unsafe BIO_new($0) })

@@ -21,7 +21,7 @@ package struct ReplicaOptions: Sendable {
     package private(set) var server = Server.other
 
     package enum Server: Sendable {
-        case coronet, redis8, valkey9, other
+        case coronet, valkey9, other
     }
 
     package init() {}
@@ -43,7 +43,6 @@ package struct ReplicaOptions: Sendable {
             if value.lowercased() == "psync2" { acceptsNewID = true }
             if value.lowercased() == CatchUpProgress.capability { awaitsCatchUpNotice = true }
             if value.lowercased() == "flows" { (acceptsFlows, server) = (true, .coronet) }
-            if value.lowercased() == "rdb-channel-repl" { server = .redis8 }
         case "version":
             // Coronet also announces Valkey's version, but before its capabilities. Valkey does so after them.
             guard server == .other, Int(value.prefix { $0 != "." }) ?? 0 >= 9 else { return }

@@ -133,10 +133,16 @@ package enum NodeProgram {
         _ node: NodeHandle, _ gate: StartGate, _ sink: LogSink, _ logger: Logger,
         _ notifier: inout ServiceNotifier
     ) {
-        var trimmer = HeapTrimmer()
+        var (trimmer, certificatesReadAt) = (HeapTrimmer(), SystemClock.monotonic)
         while true {
             switch Signals.next(withinNanos: min(notifier.intervalNanos ?? .max, HeapTrimmer.intervalNanos)) {
-            case .nothing: trimmer.trimIfDue { SystemClock.monotonic.nanoseconds }
+            case .nothing:
+                trimmer.trimIfDue { SystemClock.monotonic.nanoseconds }
+                let (seconds, now) = (node.certificateReloadSeconds, SystemClock.monotonic)
+                if seconds > 0, now >= certificatesReadAt.advanced(byMillis: seconds * 1000) {
+                    certificatesReadAt = now
+                    node.reloadCertificates()
+                }
             case .reopenLog:
                 sink.reopen()
                 node.reloadCertificates()

@@ -109,7 +109,10 @@ public struct Surroundings: Sendable {
     /// How many cores a node with these settings has here: nil when the affinity cannot be read.
     func cores(_ settings: Settings) -> Int? {
         settings.cpus.isEmpty
-            ? allowedCPUs.map { ControlGroups.coreCount(allowed: $0.count, quota: processorQuota) }
+            ? allowedCPUs.map {
+                ControlGroups.coreCount(
+                    allowed: $0.count, quota: processorQuota, memoryBytes: groupMemoryBytes)
+            }
             : settings.cpus.count
     }
 }

@@ -277,7 +277,7 @@ def test_the_cache_of_redis_py(node):
 
 @pytest.mark.parametrize("fetch", [("BLPOP", 0), ("RPOP",)], ids=["blocked", "polling"])
 def test_invalidations_come_before_a_reply_that_shows_a_later_write(start, fetch):
-    node = start(with_cores(3, **{"pipeline-order": "strict"}))
+    node = start(with_cores(3))
     keys = [b"price:%d" % n for n in range(20)]
     for number in range(12):
         queue = f"jobs:{number}"

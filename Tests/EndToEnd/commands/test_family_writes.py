@@ -113,7 +113,7 @@ def test_notifications_and_watch(start):
     ours, theirs = start(directives, cores=2), start(directives, binary=settings.REDIS)
     seen = observe(ours, TABLE)
     for name, wanted in observe(theirs, [write for write in TABLE if not write.is_newer]).items():
-        assert seen[name][1] == wanted[1] and agree([], seen[name][0], wanted[0], release=7), name
+        assert seen[name][1] == wanted[1] and agree([], seen[name][0], wanted[0], theirs.binary), name
         assert seen[name][2] == wanted[2], name
     fixed = [write for write in TABLE if not write.is_random and not write.is_newer]
     assert state(ours, fixed) == state(theirs, fixed)

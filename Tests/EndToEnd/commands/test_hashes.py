@@ -5,7 +5,7 @@ import random
 import pytest
 
 from support import peers, settings
-from support.append_log import client, kill, start_in, start_redis_in, wait_for_rewrite
+from support.append_log import client, kill, start_in, wait_for_rewrite
 from support.replication import ask, assert_copies, follow
 from support.resp import parse
 from support.server import Server
@@ -110,7 +110,7 @@ def test_a_replica_hides_expired_fields_until_its_primary_removes_them(start):
 
 
 @pytest.mark.parametrize("preamble", ["yes", "no"])
-def test_deadlines_are_stored_so_that_redis_7_0_loads_the_file(folder, preamble):
+def test_deadlines_outlast_a_rewrite(folder, preamble):
     node = start_in(folder, aof_use_rdb_preamble=preamble)
     client(node).hset("h", mapping={"a": 1, "b": 2})
     client(node).hpexpireat("h", FAR, "a")
@@ -121,10 +121,6 @@ def test_deadlines_are_stored_so_that_redis_7_0_loads_the_file(folder, preamble)
     node = start_in(folder)
     assert [client(node).hpexpiretime(key, "a", "b") for key in ("h", "copy")] == [[FAR, -1]] * 2
     node.stop()
-    theirs = start_redis_in(folder)
-    assert client(theirs).hgetall("h") == client(theirs).hgetall("copy") == {b"a": b"1", b"b": b"2"}
-    assert client(theirs).pexpiretime("copy") == FAR
-    theirs.stop()
 
 
 @pytest.mark.parametrize("size", [8, 600])

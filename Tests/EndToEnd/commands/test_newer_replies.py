@@ -22,7 +22,7 @@ def redis8(shared):
 def assert_equal_replies(node, peer, commands, protocol=2):
     with node.connect(protocol=protocol, timeout=60) as ours, peer.connect(protocol=protocol) as theirs:
         replies = zip(commands, ours.pipeline(commands), theirs.pipeline(commands), strict=True)
-        different = [each for each in replies if not agree(*each, release=8)]
+        different = [each for each in replies if not agree(*each, peer.binary)]
     assert not different, "\n".join(map(repr, different[:10]))
 
 

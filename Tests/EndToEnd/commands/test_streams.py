@@ -3,8 +3,8 @@
 import random
 
 import pytest
-from support import settings
-from support.oracle import RELEASE, STREAM_FIELDS_NOT_IN_7, STREAM_FIELDS_OF_8, agree, without
+from support import peers, settings
+from support.oracle import STREAM_FIELDS_NOT_IN_7, STREAM_FIELDS_OF_8, agree, without
 from support.replication import follow
 from support.resp import ErrorReply, encode, parse
 from support.waiting import wait_for
@@ -14,7 +14,7 @@ KEYS = ["a", "b", "c"]
 STEPS = settings.by_tier(800, 4000)
 
 
-def commands(seed, count, size_max=5000, release=7):
+def commands(seed, count, size_max=5000, peer=settings.REDIS):
     chance = random.Random(seed)
     for step in range(1, count):
         key, group, consumer = chance.choice(KEYS), chance.choice(["g", "g\0", "h"]), chance.choice(["", "x", "y"])
@@ -39,14 +39,14 @@ def commands(seed, count, size_max=5000, release=7):
             ["XPENDING", key, group],
             ["XINFO", "GROUPS", key],
         ])
-        if command[0] in ("XREADGROUP", "XCLAIM", "XAUTOCLAIM") and release == 7:
+        if command[0] in ("XREADGROUP", "XCLAIM", "XAUTOCLAIM") and peers.version(peer) < (7, 2):
             # Unlike later versions, Redis 7.0 creates no consumer for a read or a claim that finds nothing.
             yield from (["XGROUP", "CREATECONSUMER", name, group, consumer] for name in KEYS)
         yield command
 
 
-def state(server, with_times=False, release=7):
-    """All that XINFO says about the streams, without what each server decides for itself or that release lacks."""
+def state(server, with_times=False, peer=settings.REDIS):
+    """All that XINFO says about the streams, without what each server decides for itself or in which `peer`, if any, differs."""
     streams = {}
     with server.connect(protocol=3) as connection:
         for key in connection.ask("KEYS", "*"):
@@ -59,21 +59,21 @@ def state(server, with_times=False, release=7):
                         holder[b"active-time"] = holder[b"active-time"] > 0
                     if not with_times:
                         holder[b"pending"] = [entry[:-2] + entry[-1:] for entry in holder[b"pending"]]
-    return without(streams, *(STREAM_FIELDS_NOT_IN_7 if release == 7 else STREAM_FIELDS_OF_8))
+    return without(streams, *(STREAM_FIELDS_NOT_IN_7 if peer and peers.version(peer) < (7, 2) else STREAM_FIELDS_OF_8))
 
 
-def play(server, seed, count=STEPS, protocol=2, release=7):
+def play(server, seed, count=STEPS, protocol=2, peer=settings.REDIS):
     with server.connect(protocol=protocol, timeout=60) as connection:
-        return [connection.command(*command) for command in commands(seed, count, release=release)]
+        return [connection.command(*command) for command in commands(seed, count, peer=peer)]
 
 
 @pytest.mark.parametrize("seed", range(settings.by_tier(2, 40)))
 def test_replies_and_state_equal_redis(node, oracle, seed):
-    ours, theirs = (play(server, seed, protocol=2 + seed % 2, release=RELEASE) for server in (node, oracle))
-    for command, our_reply, their_reply in zip(commands(seed, STEPS, release=RELEASE), ours, theirs, strict=True):
+    ours, theirs = (play(server, seed, protocol=2 + seed % 2, peer=oracle.binary) for server in (node, oracle))
+    for command, our_reply, their_reply in zip(commands(seed, STEPS, peer=oracle.binary), ours, theirs, strict=True):
         # Redis's errors quote a name only up to a zero byte.
         assert agree(command, our_reply.replace(b"g\0'", b"g'"), their_reply), (command, our_reply, their_reply)
-    assert state(node, release=RELEASE) == state(oracle, release=RELEASE)
+    assert state(node, peer=oracle.binary) == state(oracle, peer=oracle.binary)
 
 
 @pytest.mark.parametrize("from_redis", [True, False])
@@ -96,11 +96,11 @@ def test_replicas_and_the_aof_repeat_groups(start):
     expected = state(primary, with_times=True)
     for replica in replicas:
         wait_for(lambda replica=replica: state(replica, with_times=True) == expected, "the replica differs")
-    counters = without(state(primary, release=8), b"active-time")
-    assert without(state(replicas[0], release=8), b"active-time") == counters
+    counters = without(state(primary, peer=None), b"active-time")
+    assert without(state(replicas[0], peer=None), b"active-time") == counters
     primary.stop()
     assert state(primary.start(), with_times=True) == expected
-    assert without(state(primary, release=8), b"active-time") == counters
+    assert without(state(primary, peer=None), b"active-time") == counters
 
 
 def test_follows_a_redis_primary(start):

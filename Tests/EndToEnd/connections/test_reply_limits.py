@@ -253,5 +253,5 @@ def test_set_algebra_in_many_batches_equals_redis(node, redis):
                 call = (name, len(sources), *sources, *options)
                 expected = theirs.command(*call)
                 assert expected[:1] != b"-"
-                is_equal = agree(call, ours.command(*call), expected, release=7)
+                is_equal = agree(call, ours.command(*call), expected, redis.binary)
                 assert is_equal, call

@@ -69,21 +69,24 @@ def test_pipelined_transactions_equal_those_of_redis(start, redis, cores):
     assert_copies(node, replica)
 
 
-def test_pipelined_writes_are_separate_commands_in_the_aof_and_the_slow_log(start):
+def test_pipelined_writes_are_whole_in_the_slow_log_and_shares_in_the_aof(start):
     node = start(with_cores(2, appendonly="yes", appendfsync="always"))
     written = [("MSET", f"{{a}}{n}", "v", f"{{b}}{n}", "v") for n in range(5)] + [("DEL", f"{{a}}{n}", f"{{b}}{n}") for n in (1, 3)]
     idle = ("DEL", "{a}none", "{b}none")
     commands = [*written[:-1], idle, written[-1]]
     with node.connect() as connection:
         connection.ask("CONFIG", "SET", "slowlog-log-slower-than", 0)
-        # Commands of different kinds that share a step are recorded as one transaction.
         for name in ("MSET", "DEL"):
             connection.pipeline([command for command in commands if command[0] == name])
         logged = [tuple(word.decode() for word in entry[3]) for entry in connection.ask("SLOWLOG", "GET", 100)]
     assert sorted(entry for entry in logged if entry[0] != "CONFIG") == sorted(commands)
     aof = b"".join(path.read_bytes() for path in node.directory.rglob("*.incr.aof"))
     records = b"".join(line for line in aof.splitlines(keepends=True) if not line.startswith(b"#"))
-    assert b"".join(encode(*command) for command in written) in records
+    for tag in "{a}", "{b}":
+        shares = [encode("MSET", f"{tag}{n}", "v") for n in range(5)] + [encode("DEL", f"{tag}{n}") for n in (1, 3)]
+        assert [records.count(share) for share in shares] == [1] * len(shares)
+        assert sorted(shares, key=records.index) == shares
+    assert b"none" not in records
 
 
 def test_nobody_sees_half_of_a_pipelined_write(start):

@@ -225,7 +225,7 @@ def test_a_large_write_waits_for_compression_as_a_small_one_does(start, count, s
     fill(node, False)
     limit = number(node, "used_memory") + size // 2
     run_all(node, [("CONFIG", "SET", "maxmemory", limit), ("SET", "large", os.urandom(size))])
-    assert ask(node, "SET", "larger", bytes(limit - 1000)).startswith("OOM")
+    assert ask(node, "SET", "larger", bytes(limit)).startswith("OOM")
     assert run_all(node, [("GET", key) for key in VALUES]) == list(VALUES.values())
 
 

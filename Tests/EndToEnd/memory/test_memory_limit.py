@@ -55,18 +55,14 @@ def test_the_same_transactions_are_refused(start, cores):
 
 
 @pytest.mark.parametrize("command", [("HEXPIRE", 1000), ("HGETEX", "EX", 1000)], ids=lambda command: command[0])
-def test_deadlines_of_fields_take_a_full_node_only_a_little_further(start, cores, command):
+def test_deadlines_of_fields_are_set_on_a_full_node_and_take_a_few_bytes_each(start, cores, command):
     server = start({"maxmemory": "4mb"}, cores=cores)
     with server.connect() as client:
         count = 0
         while client.command("HSET", count, *[word for field in range(100) for word in (field, 1)]) != OOM:
             count += 1
-        replies = [client.command(command[0], key, *command[1:], "FIELDS", 100, *range(100)) for key in range(count)]
-        assert replies[0] != OOM and replies[-1] == OOM
-        assert int(server.info("memory")["used_memory"]) < 9 * MIB
-        assert client.ask("HEXPIRE", count - 1, 0, "FIELDS", 1, 0) == [2]
-        client.ask("CONFIG", "SET", "maxmemory", 0)
-        assert client.ask("HEXPIRE", count - 1, 1000, "FIELDS", 1, 1) == [1]
+        assert OOM not in [client.command(command[0], key, *command[1:], "FIELDS", 100, *range(100)) for key in range(count)]
+        assert int(server.info("memory")["used_memory"]) < 4 * MIB + count * 100 * 9
 
 
 def test_a_limit_below_what_is_used_is_said(start):
@@ -141,14 +137,14 @@ def _top_up(connection, stored: int) -> int:
 
 
 @pytest.mark.parametrize("size", [1 << 20, 8 << 20])
-def test_a_value_larger_than_what_is_left(start, size):
-    """Refused where the request has all of it, let in once where the command makes it: as in Redis, which counts what it reads."""
+def test_a_value_larger_than_the_limit(start, size):
+    """One that even the empty node could not hold is refused, whether the request has all of it or the command makes it."""
     server = start()
     with server.connect(timeout=30) as connection:
         limit = int(server.info("memory")["used_memory"]) + size // 2
         connection.command("CONFIG", "SET", "maxmemory", limit)
-        assert connection.command("SET", "large", "v" * size) == OOM
-        assert connection.command("SETRANGE", "larger", size, "x") in (b":%d\r\n" % (size + 1), OOM)
+        assert connection.command("SET", "large", "v" * (size + 1)) == OOM
+        assert connection.command("SETRANGE", "larger", size, "x") == OOM
         assert connection.command("PING") == b"+PONG\r\n"
         assert connection.command("DEL", "large", "larger")[:1] == b":"
     with server.connect() as connection:  # the first one's buffers may count as well

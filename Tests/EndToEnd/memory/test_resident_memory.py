@@ -1,12 +1,15 @@
 """Under maxmemory, resident memory comes back after use: for each thing that takes memory, on a primary and on its replica."""
 
 import os
+import random
 import signal
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
-from support.replication import ask, assert_copies, follow
-from support.resp import ErrorReply, parse
+from support.memcached import with_port
+from support.replication import ask, assert_copies, follow, with_cores
+from support.resp import Connection, ErrorReply, parse
 from support.slots import keys_on_each_core
 from support.waiting import wait_for
 
@@ -223,3 +226,44 @@ def test_what_scripts_have_worked_with_costs_no_keys(start, size):
             assert [connection.ask("EVAL", body, 1, key), connection.ask("FCALL", "f", 1, key)] == [size, size]
         wait_for(lambda: int(server.info("memory")["used_memory"]) < 28 * MIB, "the interpreters keep their garbage")
         assert connection.ask("DBSIZE") == 24_000
+
+
+def test_many_cores_prepare_no_more_pages_than_few(start):
+    node = start(with_cores(32, **{"io-backend": "epoll", "huge-pages": "yes"}))
+    before = node.rss()
+    with node.connect() as connection:
+        run(connection, (("SET", number, VALUE) for number in range(COUNT)))
+    assert node.peak_rss() - before < 2 * COUNT * len(VALUE)
+
+
+@pytest.mark.parametrize("protocol", ["resp", "memcached"])
+@pytest.mark.parametrize("count", [2, 8])
+def test_many_writers_of_large_values_stay_within_a_third_above_the_limit(start, count, protocol):
+    node, noise = with_port(start, with_cores(count, **LIMITS)), memoryview(os.urandom(2 * MIB))
+    before = node.rss()
+
+    def write(number):
+        chance = random.Random(number)
+        with Connection(node.memcached if protocol == "memcached" else node.address, timeout=120) as connection:
+            for chunk in range(20):
+                size, key = chance.randrange(MIB // 4, 2 * MIB), b"%03d:%03d" % (number, chunk)
+                head = b"set %s 0 0 %d\r\n" if protocol == "memcached" else b"*3\r\n$3\r\nSET\r\n$7\r\n%s\r\n$%d\r\n"
+                connection.send(head % (key, size) + noise[:size] + b"\r\n")
+                assert connection.read_until(b"\r\n") in (b"STORED\r\n", b"+OK\r\n")
+
+    with ThreadPoolExecutor(50) as pool:
+        list(pool.map(write, range(50)))
+    assert node.peak_rss() - before < 256 * MIB * 4 // 3
+    wait_for(lambda: int(node.info("memory")["mem_clients_normal"]) < 16 * MIB, "the buffers stay")
+
+
+def test_the_buffers_of_requests_that_are_answered_do_not_count(start):
+    node = start(with_cores(2, **{"maxmemory": "128mb", "maxmemory-policy": "allkeys-lru"}))
+    request = b"*3\r\n$3\r\nSET\r\n$3\r\nbig\r\n$%d\r\n%s\r\n" % (MIB, bytes(MIB))
+    with ExitStack() as stack:
+        writers = [stack.enter_context(node.connect(timeout=120)) for _ in range(100)]
+        for part in request[:-10], request[-10:]:
+            for writer in writers:
+                writer.send(part)
+        assert {writer.read_until(b"\r\n") for writer in writers} == {b"+OK\r\n"}
+        assert int(node.info("memory")["used_memory"]) < 32 * MIB

@@ -6,12 +6,12 @@ import subprocess
 
 import pytest
 
-from support import settings
+from support import peers, settings
 from support.resp import ErrorReply
 from support.waiting import wait_for
 from test_later_server_commands import pairs, peer
 
-PEERS = pytest.mark.parametrize("binary", [settings.REDIS8, settings.VALKEY], ids=["redis8", "valkey"])
+PEERS = pytest.mark.parametrize("binary", [peers.redis8, peers.valkey9], ids=["redis8", "valkey"])
 
 
 def check(folder, text):
@@ -108,7 +108,7 @@ DATABASE_USES = [
 
 def test_a_user_of_some_databases(start):
     verdicts = []
-    with peer(settings.VALKEY) as valkey:
+    with peer(peers.valkey9) as valkey:
         for server in (start(cores=2), valkey):
             with server.connect() as client:
                 client.ask(
@@ -165,7 +165,7 @@ def test_newer_notification_classes(start, cores, classes):
         return found
 
     directives = {"notify-keyspace-events": classes}
-    with peer(settings.REDIS8, directives) as redis8:
+    with peer(peers.redis8, directives) as redis8:
         ours, theirs = messages(start(directives, cores=cores)), messages(redis8)
     # Redis's A includes `new`.
     theirs = [(line, [message for message in events if b"__:new\r" not in message]) for line, events in theirs]

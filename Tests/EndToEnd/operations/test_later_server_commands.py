@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from support import peers, settings
+from support import peers
 from support.points import held, reach
 from support.resp import ErrorReply, encode, words
 from support.server import Server
@@ -12,7 +12,7 @@ from support.waiting import wait_for
 
 
 def peer(binary, directives=()):
-    return Server(binary=peers.redis8() if binary == settings.REDIS8 else peers.valkey9(), directives=directives)
+    return Server(binary=binary(), directives=directives)
 
 
 def compare(ours, theirs, script):
@@ -47,7 +47,7 @@ CLUSTERSCAN 0; CLUSTER FLUSHSLOT 1; BGSAVE CANCEL; BGSAVE CANCEL X; SHUTDOWN SAF
 """
 
 
-@pytest.mark.parametrize("binary, script", [(settings.REDIS8, LIKE_REDIS8), (settings.VALKEY, LIKE_VALKEY)], ids=["redis8", "valkey"])
+@pytest.mark.parametrize("binary, script", [(peers.redis8, LIKE_REDIS8), (peers.valkey9, LIKE_VALKEY)], ids=["redis8", "valkey"])
 def test_replies(start, cores, binary, script):
     with peer(binary) as other, start(cores=cores).connect() as ours, other.connect() as theirs:
         compare(ours, theirs, script)
@@ -87,7 +87,7 @@ def _filtered(server):
 
 
 def test_client_filters(start):
-    with peer(settings.VALKEY) as valkey:
+    with peer(peers.valkey9) as valkey:
         assert _filtered(start(cores=2)) == _filtered(valkey)
 
 
@@ -113,7 +113,7 @@ def test_a_replica_redirects_clients_that_understand_it(start, cores):
     for server in (primary, other):
         with server.connect() as connection:
             connection.ask("CONFIG", "SET", "requirepass", "secret")
-    with peer(settings.VALKEY) as valkey, start(cores=cores).connect() as ours, valkey.connect() as theirs:
+    with peer(peers.valkey9) as valkey, start(cores=cores).connect() as ours, valkey.connect() as theirs:
         compare(ours, theirs, script)
 
 
@@ -130,7 +130,7 @@ def test_large_requests_and_replies(start, cores):
     commands += [("ACL", "SETUSER", "app", ">" + value)]
     limits = {"commandlog-request-larger-than": 2000, "commandlog-reply-larger-than": 2000}
     logs = []
-    with peer(settings.VALKEY, limits) as valkey:
+    with peer(peers.valkey9, limits) as valkey:
         for server in (start(limits, cores=cores), valkey):
             with server.connect() as client:
                 client.ask("CLIENT", "SETNAME", "me")
@@ -157,7 +157,7 @@ def test_a_hotkeys_session_counts_like_redis(start, cores):
         ("GET", "z"),
     ]
     results = []
-    with peer(settings.REDIS8) as redis8:
+    with peer(peers.redis8) as redis8:
         for server in (start(cores=cores), redis8):
             with server.connect() as client:
                 client.ask(*"HOTKEYS START METRICS 2 CPU NET COUNT 2".split())
@@ -203,7 +203,7 @@ def test_the_fields_that_redis_7_4_added(start):
     fields = "pubsub_clients watching_clients total_watched_keys total_blocking_keys total_blocking_keys_on_nokey evicted_scripts".split()
     fields += ["client_query_buffer_limit_disconnections", "client_output_buffer_limit_disconnections"]
     seen = []
-    with peer(settings.REDIS8, {"bind": "127.0.0.1"}) as redis8:
+    with peer(peers.redis8, {"bind": "127.0.0.1"}) as redis8:
         for server in (start({"bind": "127.0.0.1"}, cores=2), redis8):
             with server.connect() as one, server.connect() as two, server.connect() as three, server.connect() as four:
                 one.pipeline(

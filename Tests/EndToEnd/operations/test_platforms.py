@@ -98,11 +98,15 @@ def test_cores_stay_on_one_cpu_only_if_that_was_asked_for(directives, moves):
         assert core_affinities(node) == ([CPUS[:2]] * 2 if moves else [CPUS[:1], CPUS[1:2]])
 
 
-@pytest.mark.parametrize(("maxmemory", "warns"), [("0", True), ("1gb", True), ("128mb", False)])
-def test_a_memory_limit_needs_a_lower_maxmemory(cgroup, maxmemory, warns):
-    with WrappedServer(cgroup, {"maxmemory": maxmemory}, cores=1) as node:
-        node.check_alive()
-    assert ("cgroup memory limit is 256 MiB" in node.whole_log()) == warns
+@needs_two_cpus
+@pytest.mark.parametrize(("megabytes", "cpus", "count"), [(64, "", 1), (255, "", 1), (256, "", 2), (64, f"{CPUS[0]},{CPUS[-1]}", 2)])
+def test_a_memory_limit_sets_the_default_core_count(cgroup, tmp_path, megabytes, cpus, count):
+    for name, text in {"cpu.max": "max 100000", "cpu/cpu.cfs_quota_us": -1}.items():
+        (tmp_path / name).write_text(f"{text}\n")
+    for name in "memory.max", "memory/memory.limit_in_bytes":
+        (tmp_path / name).write_text(f"{megabytes << 20}\n")
+    with WrappedServer(cgroup, {"cpus": cpus}) as node:
+        assert len(core_affinities(node)) == count
 
 
 @needs_two_cpus

@@ -368,8 +368,6 @@ class Path:
     target: str = "coronet"
     # The payload of a key is one argument or one reply, so the limits must admit it and both sides hold it.
     sends_keys_whole: bool = False
-    # Whether Redis 7.0 would have to replay HPEXPIREAT.
-    sends_commands: bool = True
 
     @property
     def peer(self):
@@ -380,12 +378,12 @@ class Path:
         return self.title + ("" if self.peer == "coronet" else f"_{'to' if self.source == 'coronet' else 'from'}_{self.peer}")
 
 
-RDB = Path("rdb", snapshot, sends_commands=False)
+RDB = Path("rdb", snapshot)
 AOF = Path("aof", aof)
 REWRITE = Path("rewrite", aof_rewrite)
 SYNC = Path("sync", full_sync)
 KEY_MOVE = Path("key_move", lambda trial: slot_move(trial, key_by_key))
-DUMP = Path("dump", dump_and_restore, sends_keys_whole=True, sends_commands=False)
+DUMP = Path("dump", dump_and_restore, sends_keys_whole=True)
 OWN_PATHS = [
     RDB, AOF, REWRITE, Path("rewrite_as_commands", aof_rewrite_as_commands), Path("aof_switched_on", aof_switched_on), SYNC,
     *(Path(f"sync_filled_{load}", lambda trial, load=load: full_sync(trial, load)) for load in ("disabled", "swapdb", "flushdb")),
@@ -399,6 +397,7 @@ PATHS = [
     *(dataclasses.replace(path, **{side: "redis"}) for path in WITH_REDIS for side in ("source", "target")),
     *(dataclasses.replace(path, source=peer) for path in (RDB, AOF, SYNC) for peer in ("redis8", "valkey")),
     *(dataclasses.replace(SYNC, target=peer) for peer in ("redis8", "valkey")),
+    dataclasses.replace(RDB, target="redis8"),
 ]
 
 # Each path at least once, each type alone, and three keys so large that holding one twice would show.
@@ -446,7 +445,7 @@ def test_the_copy_is_whole(row, cluster):
     name, size, mode = row.split("-")
     [path] = [path for path in PATHS if path.name == name]
     data, limits = sized(size)
-    data = dataclasses.replace(data, field_ttls=not (path.source == "redis" or path.target == "redis" and path.sends_commands))
+    data = dataclasses.replace(data, field_ttls=path.peer != "redis")
     cores = [(2, 1), (1, 2), (2, 3), (3, 2)][sum(row.encode()) % 4]
     print(f"{cores[0]} cores to {cores[1]}")
     trial = Trial(path, data, limits, mode == "written", cores, cluster)

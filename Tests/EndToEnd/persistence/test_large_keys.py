@@ -205,7 +205,7 @@ def test_an_aof_base_holds_large_keys(folder, preamble):
     with_one_core = start_in(folder, cores=1)
     assert state(with_one_core) == wanted
     with_one_core.stop()
-    redis = start_redis_in(folder)
+    redis = start_redis_in(folder, peers.redis8())
     assert ask(redis, "DBSIZE") == len(KINDS) and ask(redis, "HLEN", "expiring-hash") == 1300
     redis.stop()
 

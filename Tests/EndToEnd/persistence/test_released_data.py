@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from support import peers
 from support.append_log import client, contents, kill, start_in, start_redis_in
 from support.awkward import NOT_IN_REDIS, assert_same, digest
 from support.cluster import eventually
@@ -116,8 +117,8 @@ def test_every_type_loads_and_can_be_saved_again(folder, every_type, start, file
     assert_same(written, digest(server))
     server.stop()
     if files == "rdb":
-        server = start_redis_in(folder / files, appendonly="no")
-        assert_same(written, digest(server), ignore=NOT_IN_REDIS)
+        server = start_redis_in(folder / files, peers.redis8(), appendonly="no")
+        assert_same(written, digest(server), ignore=tuple(what for what in NOT_IN_REDIS if what != "field deadlines"))
         server.stop()
 
 

@@ -281,7 +281,7 @@ def test_stopping_saves_when_save_points_are_configured(cores):
     assert node.stop() == 0
     with Server(cores=cores, directives={"dir": node.directory, "save": "3600 1"}) as again:
         assert contents(again) == known
-        call(again, "FLUSHALL")
+        call(again, "FLUSHDB")
         with again.connect() as client:
             client.send(encode("SHUTDOWN", "NOSAVE"))
             assert client.read_to_close() == b""

@@ -84,7 +84,9 @@ def test_a_value_and_an_offset_of_one_transaction_agree_while_others_write(prima
                 for each in connections:
                     each.send(b"".join(encode(*command) for command in (reads if each is reader else [("INCR", key)] * 4)))
             count, reply = parse([each.read_many(4) for each in connections][2][-1])
-            assert offset_of(reply) == base + int(count) * size, report
+            # The writes of pipelines enter the stream as transactions.
+            blocks, rest = divmod(offset_of(reply) - base - int(count) * size, len(encode("MULTI") + encode("EXEC")))
+            assert rest == 0 <= blocks <= int(count) // 2, report
 
 
 def test_cluster_shards_covers_the_earlier_writes_of_its_pipeline(cluster):

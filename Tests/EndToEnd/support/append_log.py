@@ -25,8 +25,8 @@ def start_in(directory, cores=2, wait=True, **directives) -> Server:
     return server.start(wait)
 
 
-def start_redis_in(directory, **directives) -> Server:
-    server = Server(binary=settings.REDIS, directives={"appendonly": "yes", "dir": directory, **directives})
+def start_redis_in(directory, binary=settings.REDIS, **directives) -> Server:
+    server = Server(binary=binary, directives={"appendonly": "yes", "dir": directory, **directives})
     server.directory = Path(directory)
     return server.start()
 

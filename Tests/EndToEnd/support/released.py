@@ -11,7 +11,7 @@ import pytest
 from . import settings
 
 FIRST_WITH_CLUSTER = "58f2615"
-LATEST = "ece58c7"
+LATEST = "3cbeec3"
 
 
 def program(commit: str = FIRST_WITH_CLUSTER) -> str:

@@ -1,4 +1,4 @@
-"""The lists of files that `Tests/run` reads. CI installs everything, so it would not notice otherwise that the tour needs more."""
+"""The lists of files that `Tests/run` reads. A test of the tour that needs more than the tour installs would fail or be skipped."""
 
 import ast
 import functools
@@ -39,15 +39,20 @@ def test_each_file_exists_and_is_listed_once():
 
 
 def test_the_tour_imports_only_what_its_setup_installs():
-    installed = re.search(r"tour\) install_python \S+ \S+ (.*) ;;", (TESTS.parents[1] / "tuning/setup").read_text())[1].split()
+    installed = re.search(r"install_python \.build-tests/tour \S+ (.*)", (TESTS.parents[1] / "tuning/setup").read_text())[1].split()
     files = {TESTS / "conftest.py", *listed(*TOUR_LISTS)}
     while further := {file for path in files for file in imports(path)[0]} - files:
         files |= further
     assert {(path.name, name) for path in files for name in imports(path)[1] - {*installed, *sys.stdlib_module_names}} == set()
 
 
+def test_only_the_module_peers_finds_a_peer_and_its_version():
+    own_way = re.compile(r"settings\.(REDIS8|VALKEY|POSTGRES18)\b|server_version_num")
+    assert {path.name for path in TESTS.rglob("*.py") if own_way.search(path.read_text())} == {"peers.py", Path(__file__).name}
+
+
 @pytest.mark.parametrize(("lists", "need"), [
-    (TOUR_LISTS, r"programs\.require|peers\.\w+\(|swift_checks"),
+    (TOUR_LISTS, r"programs\.require|peers\.(?!version\()\w|swift_checks"),
     (TOUR_LISTS[:1], r"settings\.(REDIS|ORACLE)|def \w+\([^)]*\b(redis|oracle)\b"),
 ], ids=["other programs", "Redis"])
 def test_the_tour_needs_nothing_further(lists, need):

@@ -7,23 +7,6 @@ import Testing
         _ = shard.run("XREADGROUP GROUP g first STREAMS s >")
     }
 
-    private func bytes(of shard: inout TestShard) -> Int {
-        Int(shard.run("MEMORY USAGE s").dropFirst()) ?? -1
-    }
-
-    @Test func theIndexOfDeliveriesGrowsByASliceForEachRead() throws {
-        var shard = try TestShard()
-        pileUp(8 * 1024, on: &shard)
-        var sizes = [bytes(of: &shard)]
-        for _ in 0..<9 {
-            #expect(shard.run("XREADGROUP GROUP g first COUNT 1 CLAIM 1000 STREAMS s >") == "*-1")
-            sizes.append(bytes(of: &shard))
-        }
-        let steps = zip(sizes.dropFirst(), sizes).map { $0 - $1 }
-        #expect(steps.dropLast().allSatisfy { $0 > 0 && $0 < steps.reduce(0, +) / 4 }, "\(steps)")
-        #expect(steps.last == 0)
-    }
-
     @Test(arguments: [1, 700, 5000]) func everyIdleEntryIsClaimedOnce(count: Int) throws {
         var shard = try TestShard()
         pileUp(2500, on: &shard)
@@ -34,7 +17,6 @@ import Testing
                 separator: " ")
             if words == ["*-1"] { break }
             claimed += words.filter { $0.hasSuffix("-0") }
-            // Entries on both sides of the index's end go meanwhile.
             if round == 0, count < 2000 { #expect(shard.run("XACK s g 1000 2400") == ":2") }
         }
         #expect(claimed == (1...2500).filter { count > 2000 || ($0 != 1000 && $0 != 2400) }.map { "\($0)-0" })

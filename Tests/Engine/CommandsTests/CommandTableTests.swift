@@ -65,7 +65,7 @@ import Wire
             }
             let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
             let grown = spec.keys(in: arguments).filter {
-                spec.flags.contains(.denyOOM) && !$0.flags.isDisjoint(with: [.insert, .update])
+                !spec.flags.isDisjoint(with: .addingData) && !$0.flags.isDisjoint(with: [.insert, .update])
             }
             let found = Array(spec.id.grownKeyIndices(in: arguments))
             #expect(found == grown.map(\.index), "\(spec.name)")

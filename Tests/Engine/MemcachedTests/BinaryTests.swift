@@ -35,7 +35,7 @@ private func request(
         ),
         (request(0x01, "a", extras: Array(ones[..<8]), value: "eleven long"), ["MCALTER|a|delete", "PING"]),
         (request(0x77, "a", value: "flush_all"), ["PING"]),
-        (request(0x08), ["MCFLUSH|0", "FLUSHDB"]),
+        (request(0x08), ["FLUSHDB", "MCFLUSH|0"]),
         (request(0x10, "items"), ["MCSTATS|items"]),
         (request(0x21, "PLAIN", value: "\0u\0p\0"), ["AUTH|u|p\0"]),
         (request(0x21, "PLAIN", value: "v\0u\0p"), ["PING"]),

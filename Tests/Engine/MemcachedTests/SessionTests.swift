@@ -45,7 +45,7 @@ extension MemcachedSession {
         ("set a 0 0 11\r\nflush_all\r\n\r\n", ["MCALTER|a|delete", "PING"]),
         ("set a 0 0 1\r\nxy\n", ["PING"]),
         ("get a \(String(repeating: "k", count: 251))\r\n", ["PING"]),
-        ("flush_all\r\nflush_all 5\r\n", ["MCFLUSH|0", "FLUSHDB", "MCFLUSH|5"]),
+        ("flush_all\r\nflush_all 5\r\n", ["FLUSHDB", "MCFLUSH|0", "MCFLUSH|5"]),
         ("POST / HTTP/1.1\r\n\r\nflush_all\r\n", ["QUIT"]),
     ]
 

@@ -137,7 +137,7 @@ struct AdministrationTests {
         var cores = [core(0), core(1)]
         for (number, line) in ["get a", "auth secret", "get c"].enumerated() {
             let copy = request(line)
-            let slow = SlowRequest(number == 1 ? .auth : .get, copy.arguments)
+            let slow = SlowRequest(number == 1 ? .auth : .get, copy.arguments, within: .init())
             cores[number % 2].logSlow(slow, micros: 1, address: "", name: [], at: now, entriesMax: 2)
         }
         func reply(_ command: SlowLogCommand) -> String {

@@ -10,7 +10,7 @@ struct SlowLogTests {
     private func trimmed(_ words: [String], _ secrets: Secrets? = nil) -> [String] {
         let copy = request(words)
         let arguments = copy.arguments
-        let kept = SlowLog.trimmed(arguments, secrets: secrets ?? Secrets(of: .get, arguments))
+        let kept = SlowLog.trimmed(arguments, secrets: secrets ?? Secrets(of: .get, arguments), to: .init())
         return kept.map { String(decoding: $0, as: UTF8.self) }
     }
 

@@ -9,6 +9,7 @@ struct WriteVerdictTests {
     private static let table: [WriteKind: [[WriteVerdict]]] = [
         .request: [[.go, .wait, .refuse], [.go, .wait, .refuse], waits, refuses],
         .copy: [[.go, .wait, .refuse], waits, waits, refuses],
+        .slot: [[.go, .wait, .refuse], waits, waits, refuses],
         .asSent: [goes, goes, goes, refuses],
         .unbounded: [[.go, .go, .refuse], [.go, .go, .refuse], [.go, .go, .refuse], refuses],
         .result: [[.go, .go, .refuse], [.go, .go, .refuse], [.go, .go, .refuse], refuses],
@@ -24,10 +25,16 @@ struct WriteVerdictTests {
             (true, false), (true, true), (false, true), (false, false),
         ].enumerated() {
             let relief = Relief(hasVictims: hasVictims, isUnderWay: isUnderWay)
-            let verdicts = Strain.allCases.map {
-                WriteVerdict(for: kind, at: $0, under: policy, with: relief)
+            let expected = [.go] + row[policy == .noEviction ? (isUnderWay ? 2 : 3) : column] + [.refuse]
+            for (isRefusable, isNear) in [(true, false), (true, true), (false, false), (false, true)] {
+                var write = PendingWrite(kind)
+                write.isRefusable = isRefusable
+                let verdicts = Strain.allCases.map {
+                    WriteVerdict(for: write, at: $0, isNear: isNear, under: policy, with: relief)
+                }
+                let isSpared = !isRefusable || kind == .slot && isNear
+                #expect(verdicts == expected.map { $0 == .refuse && isSpared ? .go : $0 })
             }
-            #expect(verdicts == [.go] + row[policy == .noEviction ? (isUnderWay ? 2 : 3) : column])
         }
     }
 }

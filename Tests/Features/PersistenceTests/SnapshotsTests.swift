@@ -158,7 +158,7 @@ import Wire
         let framing = Array("$EOF:\(String(repeating: "0", count: 40))\r\n".utf8)
         pipe.write(framing)
         first.snapshots.beginSync(
-            SyncTarget(pipe: pipe, isDiskless: true, dialect: .compatible, needsStream: true), .init(),
+            SyncTarget(pipe: pipe, isDiskless: true, dialect: .redis, needsStream: true), .init(),
             at: bench.moment)
         bench.performActions(of: first)
         bench.settle()
@@ -166,7 +166,7 @@ import Wire
             bench.requests.prefix(4) == [
                 "fixSnapshotPoint", "journalForReplicas", "journalForReplicas", "syncEnded",
             ])
-        guard case .streamed(let end, false) = bench.syncOutcome else {
+        guard case .streamed(let end) = bench.syncOutcome else {
             Issue.record("the sync ended with \(String(describing: bench.syncOutcome))")
             return
         }

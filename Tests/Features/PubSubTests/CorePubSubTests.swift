@@ -46,14 +46,17 @@ struct CorePubSubTests {
     @Test func aPublisherIsAnsweredWithTheReceiversOfAllCores() throws {
         var origin = CorePubSub(id: CoreID(0), directory: directory)
         var other = CorePubSub(id: CoreID(1), directory: directory)
-        let isLocal = origin.canAnswerAtOnce(publisher.client, awaitsBus: false)
+        let isLocal = origin.deliversAtOnce(news)
         subscribe(&other, to: "news")
-        let isStillLocal = origin.canAnswerAtOnce(publisher.client, awaitsBus: false)
+        let isStillLocal = origin.deliversAtOnce(news)
         #expect(isLocal && !isStillLocal)
 
         origin.enqueue(news, receivers: 2, publisher: publisher, awaitsBus: false)
+        origin.enqueue(news, receivers: nil, publisher: publisher, awaitsBus: false)
         origin.sendBatch()
-        guard case .send(let mail, CoreID(1)) = origin.actions.next() else { throw Unexpected() }
+        guard case .request(.sendInOrder(let mail, to: [1])) = origin.actions.next() else {
+            throw Unexpected()
+        }
         other.receive(mail)
         guard case .request(.deliver(let batch, let messages)) = other.actions.next() else {
             throw Unexpected()
@@ -66,7 +69,7 @@ struct CorePubSubTests {
             throw Unexpected()
         }
         let unanswered = origin.unansweredCount(of: publisher.client)
-        #expect(publishers == [publisher] && receivers == [3] && unanswered == nil)
+        #expect(publishers == [publisher, publisher] && receivers == [2, 1] && unanswered == nil)
     }
 
     @Test func aPublisherWaitsForTheClusterBus() throws {

@@ -120,7 +120,7 @@ final class TestCore {
                 } else {
                     state.beginWait(wait, offset: journal.offset, reply: pending)
                 }
-            case .done, .retryAfterReplies, .joinedReplica, .checkNodeID, .role: break
+            case .done, .joinedReplica, .checkNodeID, .role: break
             }
         } catch {
             reply.error(error.text)
@@ -154,7 +154,7 @@ final class TestCore {
         turn()
         state.setStream(true)
         _ = state.startFeeds()
-        state.snapshotEnded(.streamed(end: Array("RDB".utf8), hasFieldTTLs: false))
+        state.snapshotEnded(.streamed(end: Array("RDB".utf8)))
         settle()
         let sent = flush(to: replica)
         command("REPLCONF", "ACK", "\(journal.offset)", from: replica)

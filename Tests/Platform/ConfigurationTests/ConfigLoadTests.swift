@@ -188,7 +188,7 @@ func files(_ contents: [String: String]) -> ConfigFiles {
         #expect(try load("user default on nopass sanitize-payload ~* &* +@all\n")["port"] == "6379")
         let guarded = try load("user default on \(hash) ~* &* +@all\nrequirepass secret\n")
         #expect(guarded["requirepass"] == "secret")
-        #expect(guarded.users.defaultUser.has(password: Array("secret".utf8)))
+        #expect(!guarded.users.defaultUser.has(password: Array("secret".utf8)))
         #expect(try load("user default on \(hash) ~* &* +@all\n").users.anonymousUser == nil)
         #expect(try load("user default on nopass ~* +@all\n").users.defaultUser.isUnrestricted)
         #expect(error("user default on nopass ~* &* +@all\nrequirepass x\n").contains("leave out one"))

@@ -37,6 +37,7 @@ final class Digest: Sendable {
             }
         case .step(let message, let step):
             note("\(Self.name(of: message)) of \(step.origin.index) to \(core)")
+        case .appended: note("appended to \(core)")
         case .control: note("control to \(core)")
         }
     }

@@ -6,7 +6,7 @@ import Testing
     private func check(_ seed: UInt64, reaches situation: String, with: [Switch] = [], without: [Switch] = [])
     {
         var scenario = Scenario(seed: seed)
-        scenario.switches = scenario.switches.union(with).subtracting(without)
+        scenario.switches = scenario.switches.subtracting([.defaultOrder]).union(with).subtracting(without)
         let (findings, situations) = Simulation.outcome(of: scenario)
         for finding in findings { Issue.record("\(scenario)\n\(finding)") }
         #expect(situations[situation] != nil, "the seed no longer reaches its situation")
@@ -23,10 +23,9 @@ import Testing
         (960_000_903, "a group's keys that could be evicted are locked"),
         (960_001_693, "a relay on a full node must keep its keys"),
         (960_001_586, "a request arrives while an excess is evicted"),
-        (964_000_564, "a script that computes its keys meets a full group"),
         (960_000_308, "a shard grows while it counts the keys of its groups"),
-        (960_000_961, "a time slice ends within a wave"),
-        (964_002_198, "a waiting write searches a group for rare keys"),
+        (960_000_938, "a time slice ends within a wave"),
+        (964_000_197, "a waiting write searches a group for rare keys"),
         (964_000_564, "a wave appends to compressed values on a full node"),
         (960_000_599, "a write finds one of its keys expired"),
         (964_000_450, "a write has waited for a lock on a full core with nothing to evict"),
@@ -34,7 +33,7 @@ import Testing
         (964_000_971, "a write runs on a full node ahead of a step that has been granted the shard"),
         (960_000_455, "a write waits on its own core while keys have read copies"),
         (960_001_378, "an expired entry is watched"),
-        (964_000_553, "an expired key is swapped in"),
+        (960_001_552, "an expired key is swapped in"),
         (960_000_581, "mail has come while a large request was received"),
         (960_000_143, "the clock is set during CLIENT PAUSE"),
         (960_000_519, "the keys that could be evicted are locked"),
@@ -43,14 +42,22 @@ import Testing
     ])
     func withItsOwnSwitches(seed: UInt64, situation: String) { check(seed, reaches: situation) }
 
-    @Test(arguments: [
-        (961_003_331, "a command without keys finds a key expired after the clock was set"),
-        (961_003_861, "a step gets its time in a wave from before the clock was set back"),
-    ])
-    func whileTheClockIsSet(seed: UInt64, situation: String) {
+    @Test func whileTheClockIsSet() {
         check(
-            seed, reaches: situation, with: [.clockSteps, .wholeShards, .stalls, .deepPipelines],
+            961_003_357, reaches: "a step gets its time in a wave from before the clock was set back",
+            with: [.clockSteps, .wholeShards, .stalls, .deepPipelines],
             without: [.calm, .largeLimits])
+    }
+
+    @Test func aTransactionTakesRoundTripsForEachStoreCommand() {
+        check(1_220_001_401, reaches: "a request arrives while an excess is evicted")
+    }
+
+    @Test func aScriptWithoutDeclaredKeysIsJudgedOnItsCore() {
+        check(
+            964_000_148, reaches: "a script that computes its keys meets a full group",
+            with: [.keyGroup, .scripts, .computedKeys, .storedResults, .deepPipelines, .transactions],
+            without: [.calm])
     }
 
     @Test func aQueuedScriptLetsOtherWritesEvict() {

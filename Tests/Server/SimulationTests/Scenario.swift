@@ -24,6 +24,8 @@ enum Switch: String, CaseIterable, Sendable {
     case recounts
     /// The limits are hundreds of times the largest value, and a `Burst` presses against them.
     case largeLimits
+    /// `pipeline-order` is not set, which means `strictOrder` outside a cluster.
+    case defaultOrder
 
     static let drawnLast = allCases.drop { $0 != .loweredLimits }
     fileprivate static let delays: Set<Switch> = [
@@ -39,7 +41,7 @@ enum Switch: String, CaseIterable, Sendable {
         case .oneTag, .compression, .syncReplicas, .largeValues: 10
         case .cluster, .strictOrder, .replica, .keyGroup, .clockSteps, .leavingClients, .pauses: 6
         case .transactions, .scripts, .stalls, .slowCommands, .messages, .keptSteps, .busyReplies,
-            .repeatedKeys, .recounts:
+            .repeatedKeys, .recounts, .defaultOrder:
             2
         case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies, .floods, .backgroundWrites,
             .slowDisk, .largeLimits:
@@ -66,6 +68,7 @@ struct Scenario: Sendable, CustomStringConvertible {
 
     /// Whether a switch is on and can have an effect beside the others.
     subscript(_ name: Switch) -> Bool {
+        if name == .strictOrder, self[.defaultOrder] { return !self[.cluster] }
         guard switches.contains(name) else { return false }
         if Switch.delays.contains(name), self[.calm] { return false }
         switch name {

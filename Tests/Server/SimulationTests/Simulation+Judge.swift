@@ -23,6 +23,7 @@ extension Simulation {
                 throw Finding(error.rule, error.detail + history.context(of: request))
             }
         }
+        if scenario[.strictOrder] { for client in clients { reference.chainWrites(of: client) } }
         try judgeCopies(of: reference)
     }
 

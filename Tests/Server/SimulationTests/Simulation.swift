@@ -80,6 +80,7 @@ final class Simulation {
             (.compression, "value-compression"), (.backgroundWrites, "aof-background-writes"),
         ]
         for (name, directive) in flags where scenario[name] { directives[directive] = "yes" }
+        if scenario[.defaultOrder] { directives["pipeline-order"] = nil }
         if scenario[.calm] { directives["maxmemory-eviction-tenacity"] = "0" }
         policy = directives["maxmemory-policy"] ?? ""
         primary = try Machine(seed: scenario.seed, cores: scenario.cores, directives: directives)

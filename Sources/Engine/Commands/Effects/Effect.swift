@@ -116,7 +116,8 @@ extension EffectLog {
         let expiry = shard.expiry(of: id)
         guard shard.kind(of: id) == .string else {
             begin(6, in: database, at: now)
-            DumpPayload.writeRestore(key, shard.view(of: id), expiry: expiry, to: &writer)
+            DumpPayload.writeRestore(
+                key, shard.view(of: id), in: repeatsFieldTTLs ? nil : .redis, expiry: expiry, to: &writer)
             if repeatsFieldTTLs { noteFieldTTLs(of: shard.view(of: id), key, in: database, at: now) }
             return
         }
@@ -141,12 +142,7 @@ extension EffectLog {
         guard view.deadlineCount > 0 else { return }
         view.forEachDeadline(in: 0..<view.deadlineCount) { field, deadline in
             begin(6, in: database, at: now)
-            word("HPEXPIREAT")
-            word(key)
-            writer.bulk(integer: deadline.rawValue)
-            word("FIELDS")
-            word("1")
-            word(field)
+            writer.writeFieldDeadline(deadline, of: field, in: key)
         }
     }
 
@@ -164,8 +160,9 @@ extension EffectLog {
     }
 
     private mutating func noteItem(_ call: borrowing Call, on shard: inout Shard) {
-        // Beyond the expiry, only `md` changes a value here, and `mg` may create a leased one.
+        // Beyond the expiry, only `md` and a counter change a value here, and `mg` may create a leased one.
         if call.command == .mcalter || call.arguments[2].spells("mg"), !call.arguments[2].spells("md"),
+            !call.arguments.countsItem,
             let id = shard.locate(call.key, call.hash, in: call.database),
             shard.tag(of: id).isDisjoint(with: [.stale, .leased])
         {

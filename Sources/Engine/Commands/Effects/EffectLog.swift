@@ -42,8 +42,8 @@ public struct EffectLog: ~Copyable {
     package var regionWriter: RegionWriter?
     /// Set while keys are copied to another node one by one. LMOVE and SMOVE are then recorded as a command for each key.
     package var recordsPerKey = false
-    /// Set once Redis 8 or Valkey 9 has been a replica. They ignore the field TTLs in a RESTORE payload, so HPEXPIREAT follows it.
-    package var repeatsFieldTTLs = false
+    /// Field TTLs follow a RESTORE as HPEXPIREAT, since no payload with them suits both Redis and Valkey. Off if only Coronet reads it.
+    package var repeatsFieldTTLs = true
     var spareRecords = Records()
 
     /// A stream that nobody reads yet.

@@ -23,7 +23,7 @@ struct ElementScan {
         items.limit = reply.limit - reply.buffer.count
         var found = 0
         let next = view.scan(from: cursor, count: options.count) { element in
-            guard pattern.matches(element.key), !view.isExpired(element.key) else { return }
+            guard pattern.matches(element.key), !view.isExpired(element) else { return }
             items.bulk(element.key)
             found += 1
             guard kind != .set, options.showsValues else { return }

@@ -6,11 +6,6 @@ extension Hashes {
     /// Redis keeps 48 bits of a field's deadline.
     private static var deadlineMax: Int64 { 1 << 48 - 1 }
 
-    static func checkRoomForDeadlines(_ call: borrowing Call, on shard: borrowing Shard) throws(CommandError)
-    {
-        if shard.refusesFieldDeadlines, !call.flags.contains(.replays) { throw .exceedsMemory }
-    }
-
     /// HEXPIRE key seconds [NX | XX | GT | LT] FIELDS count field [field ...], HPEXPIRE, HEXPIREAT, HPEXPIREAT:
     /// 0 where the condition does not hold, 1 where the deadline is set, 2 where it has passed and the field is removed.
     static func hexpire(
@@ -19,7 +14,6 @@ extension Hashes {
         var hash = try shard.growCollection(.hash, call)
         let (deadline, conditions, fields) = try expiryArguments(call)
         let isOver = call.isOver(deadline, on: shard)
-        if !isOver { try checkRoomForDeadlines(call, on: shard) }
         // The fields are listed only if somebody reads the list.
         let listsFields = journal.isOn || shard.notifiesFields
         var (changed, hasChanged) = ([Int](), false)

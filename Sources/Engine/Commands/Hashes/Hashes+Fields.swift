@@ -54,7 +54,6 @@ extension Hashes {
         if let deadline = options.deadline, call.isOver(deadline, on: shard) {
             return take(options.fields, from: &hash, call, on: &shard, reply: &reply, journal: &journal)
         }
-        if options.deadline != nil { try checkRoomForDeadlines(call, on: shard) }
         var changed: [Int] = []
         // Also where room runs out halfway.
         defer {

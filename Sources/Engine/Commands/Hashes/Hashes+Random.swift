@@ -61,7 +61,7 @@ extension Hashes {
             if !live.isEmpty {
                 let (field, value) = live[pick]
                 write(field.span.raw, value.span.raw)
-            } else if case let element = view[pick], !view.isExpired(element.key) {
+            } else if case let element = view[pick], !view.isExpired(element) {
                 write(element.key, element.value)
             } else {
                 passed += 8

@@ -23,7 +23,7 @@ struct ItemOperation {
     private(set) var hasWonLease = false
     /// The request set an expiry in the past. The key is removed once the reply is written.
     private var isOver = false
-    /// An MCSTORE that `maxmemory` has refused runs as MCALTER, which only removes the old value.
+    /// An MCSTORE that `maxmemory` has refused runs as MCALTER, which creates no item.
     private var isRefused = false
 
     init(_ call: borrowing Call) throws(CommandError) {
@@ -35,7 +35,7 @@ struct ItemOperation {
         // Admission went by the command's flags, so MCREAD must not carry a write.
         switch (call.command, request.access) {
         case (.mcread, .read), (.mcalter, .alter), (.mcstore, .store): self.request = request
-        case (.mcalter, .store) where request.removesOnFailure && call.arguments.storesItem:
+        case (.mcalter, .store) where request.runsWithoutMemory && call.arguments.cameAsItemStore:
             self.request = request
             isRefused = true
         default: throw .syntax
@@ -70,7 +70,7 @@ struct ItemOperation {
         }
         let changes = shard.changes
         do throws(CommandError) {
-            if operation.isRefused { throw CommandError.outOfMemory }
+            if operation.isRefused, operation.request.removesOnFailure { throw CommandError.outOfMemory }
             let status = try operation.perform(call, on: &shard)
             operation.write(status, call, &shard, reply: &reply)
         } catch {
@@ -126,7 +126,7 @@ struct ItemOperation {
             shard.itemCounts.touches.note(hit: id != nil)
         }
         guard let found = id else {
-            guard let exptime = request.createExptime else { return .notFound }
+            guard let exptime = request.createExptime, !isRefused else { return .notFound }
             // The placeholder keeps the lease's time: a longer `T` would prolong a lease that nobody fulfils.
             try put(RawSpan(), .leased, exptime: exptime, call, &shard)
             if let id, !request.has("u") { shard.noteFetch(id, at: call.now) }
@@ -262,6 +262,7 @@ struct ItemOperation {
             shard.itemCounts.decrements.note(hit: id != nil)
         }
         guard id != nil || request.createExptime != nil else { return .notFound }
+        guard id != nil || !isRefused else { throw .outOfMemory }
         var digits = ByteBuffer()
         Decimal.append(number, to: &digits)
         try put(

@@ -4,9 +4,7 @@ import Wire
 extension Keys {
     /// DBSIZE
     static func dbsize(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
-        let reserved = shard.reservesKeys ? StampTable.count(in: call.database, on: shard) : 0
-        let hidden = shard.hiddenKeyCount + shard.partialKeyCount(in: call.database)
-        reply.integer(shard.count(in: call.database) - hidden - reserved)
+        reply.integer(shard.listedCount(in: call.database))
     }
 
     /// FLUSHDB [ASYNC | SYNC]
@@ -28,7 +26,7 @@ extension Keys {
     }
 
     /// Flushing takes a constant time here, so the options make no difference.
-    private static func checkFlushOptions(_ arguments: borrowing Arguments) throws(CommandError) {
+    fileprivate static func checkFlushOptions(_ arguments: borrowing Arguments) throws(CommandError) {
         guard arguments.count > 1 else { return }
         guard arguments.count == 2, arguments[1].spells("sync") || arguments[1].spells("async") else {
             throw .syntax
@@ -65,5 +63,24 @@ extension Keys {
         let (first, second) = try swapped(call)
         shard.swap(first, second, at: call.now)
         reply.ok()
+    }
+}
+
+extension CommandID {
+    /// Whether a request is a FLUSHALL that will not fail for its options.
+    @inlinable @inline(__always) package func flushesAll(_ arguments: Arguments) -> Bool {
+        self == .flushall && Self.hasFlushOptions(arguments)
+    }
+
+    @usableFromInline static func hasFlushOptions(_ arguments: Arguments) -> Bool {
+        (try? Keys.checkFlushOptions(arguments)) != nil
+    }
+}
+
+extension Shard {
+    /// The keys that clients see, and those whose time is over but which are not removed yet.
+    func listedCount(in database: DatabaseIndex) -> Int {
+        let reserved = reservesKeys ? StampTable.count(in: database, on: self) : 0
+        return count(in: database) - hiddenKeyCount - partialKeyCount(in: database) - reserved
     }
 }

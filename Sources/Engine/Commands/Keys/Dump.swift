@@ -13,7 +13,7 @@ extension Keys {
                     string: shard.value(of: id), tag: shard.tag(of: id), tags: shard.tags(of: id),
                     compressing: true, to: &payload)
             } else {
-                DumpPayload.append(shard.view(of: id), compressing: true, to: &payload)
+                DumpPayload.append(shard.view(of: id), in: .redis, compressing: true, to: &payload)
             }
         }
     }

@@ -46,10 +46,17 @@ enum Keys {
         reply.integer(1)
     }
 
-    /// RANDOMKEY
+    /// RANDOMKEY. As one shard's part of a node's, it replies with its number of keys and one of them, or with 0 to be asked again.
+    /// The number is 0 if that key has expired, so that any other is preferred.
     static func randomkey(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter) {
-        guard let id = shard.randomEntry(in: call.database, at: call.now, random: call.random) else {
-            return reply.null()
+        let draw = shard.draw(in: call.database, at: call.now, random: call.random, mayPause: call.isRetry)
+        guard case .found(let id) = draw else {
+            if case .unfinished = draw { reply.integer(0) } else { reply.null() }
+            return
+        }
+        if call.isRetry {
+            reply.array(2)
+            reply.integer(shard.isListed(id, at: call.now) ? max(1, shard.listedCount(in: call.database)) : 0)
         }
         reply.bulk(shard.key(of: id))
     }

@@ -64,7 +64,7 @@ extension Keys {
 extension Shard {
     /// What OBJECT ENCODING replies.
     package func encodingName(of id: EntryID) -> StaticString {
-        isCompressed(id) ? "compressed" : encoding(of: id).name
+        isCompressed(id) ? "compressed" : isTimedPack(id) ? "listpackex" : encoding(of: id).name
     }
 }
 

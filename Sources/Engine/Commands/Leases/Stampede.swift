@@ -143,7 +143,8 @@ package enum Stampede {
 
     static func write(_ call: borrowing Call) -> StampedeTable.Write {
         if replacesValue(call) { return .replacement }
-        return CommandTable.profile(of: call.command).flags.contains(.denyOOM) ? .addition : .other
+        return CommandTable.profile(of: call.command).deniesOOM(call.command, call.arguments)
+            ? .addition : .other
     }
 
     /// Whether a write stores a value whether or not the key exists. Only such keys get early misses: after one, `SET NX` and

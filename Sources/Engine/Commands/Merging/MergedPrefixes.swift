@@ -56,6 +56,7 @@ enum MergedWrite {
             guard Leases.tagsIndex(in: arguments) == nil else { return nil }
             self = .value
         // Touching a value must not make it newer than another region's DEL.
+        case .mcalter where arguments.countsItem: self = .value
         case .mcalter:
             let isRefusedStore = arguments.storesItem
             self =

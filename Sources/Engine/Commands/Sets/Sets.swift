@@ -138,6 +138,8 @@ struct SetMove: SpanningCommand {
     static func runOnOneShard(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) throws(CommandError) -> [KeyWrite] {
+        let first = shard.events.count
+        defer { if shard.events.count > first + 1 { shard.events.sort(from: first, asIn: call) } }
         guard !effects.isOn else { return try runPhases(call, on: &shard, reply: &reply, effects: &effects) }
         var source = try shard.writeCollection(.set, call)
         guard source.exists else {

@@ -10,29 +10,38 @@ struct ClaimedEntry {
 }
 
 // XREADGROUP CLAIM. A group gets its index by delivery time when it is first read that way, so others do not pay for it.
-// Each read adds a slice of the pending entries, and more while it finds entries to claim in them.
 extension GroupWriter {
-    /// Pending entries that a read looks at without claiming them.
-    static var entriesPerSlice: Int { 1024 }
+    /// Pending entries that a read looks at in one step, without claiming them.
+    static var entriesPerStep: Int { 1024 }
 
-    /// Gives the consumer the entries that have been idle for longest.
-    mutating func claim(
-        idleFor idleMillisMin: Int64, atMost count: Int, _ call: borrowing Call, on shard: inout Shard,
-        journal: inout Records
-    ) throws(CommandError) -> [ClaimedEntry] {
+    /// Completes the index, and takes the deleted entries out of it that would be claimed first.
+    /// - Returns: false if the call `mayBlock`, and has to come again for another step.
+    mutating func prepareClaim(
+        idleFor idleMillisMin: Int64, _ call: borrowing Call, on shard: inout Shard, journal: inout Records
+    ) throws(CommandError) -> Bool {
         if !group.indexesDeliveries { (group.indexesDeliveries, group.firstUnindexed) = (true, .zero) }
-        var wanted = count
-        while let first = group.firstUnindexed {
-            let idle = try indexSlice(from: first, idleFor: idleMillisMin, at: call.now, on: &shard)
-            wanted -= idle
-            guard wanted > 0, idle >= Self.entriesPerSlice / 8 else { break }
-        }
+        repeat {
+            if let first = group.firstUnindexed { try indexSlice(from: first, on: &shard) }
+            guard group.firstUnindexed == nil else { continue }
+            let oldest = idleEntries(
+                for: idleMillisMin, atMost: 1, passing: Self.entriesPerStep, at: call.now, on: &shard)
+            if oldest != nil { return true }
+        } while !call.mayBlock
+        if !call.isRetry { try touchConsumer(isActive: false, call, on: &shard, journal: &journal) }
+        return false
+    }
+
+    /// The entries that have been idle for longest. Nil if more deleted ones were in the way.
+    private mutating func idleEntries(
+        for idleMillisMin: Int64, atMost count: Int, passing deletedMax: Int, at now: UnixMillis,
+        on shard: inout Shard
+    ) -> [StreamID]? {
         var (ids, deleted): ([StreamID], [StreamKey]) = ([], [])
         for rank in shard.view(of: stream).ranks(under: .deliveries(of: name)) {
             let view = shard.view(of: stream)
             let (id, millis) = (view.id(at: rank), view.deliveredMillis(at: rank))
-            guard ids.count < count, deleted.count < Self.entriesPerSlice + 8 * ids.count,
-                max(0, call.now.rawValue - millis) >= idleMillisMin
+            guard ids.count < count, deleted.count < deletedMax,
+                max(0, now.rawValue - millis) >= idleMillisMin
             else { break }
             if view.contains(.entries.adding(id)) {
                 ids.append(id)
@@ -42,6 +51,16 @@ extension GroupWriter {
         }
         // They stay pending, as in Redis, but need not be looked at again.
         for key in deleted { shard.remove(key, from: &stream) }
+        return deleted.count < deletedMax ? ids : nil
+    }
+
+    /// Gives the consumer the entries that have been idle for longest. `prepareClaim` has come first.
+    mutating func claim(
+        idleFor idleMillisMin: Int64, atMost count: Int, _ call: borrowing Call, on shard: inout Shard,
+        journal: inout Records
+    ) throws(CommandError) -> [ClaimedEntry] {
+        let ids =
+            idleEntries(for: idleMillisMin, atMost: count, passing: .max, at: call.now, on: &shard) ?? []
         if !ids.isEmpty { try touchConsumer(isActive: true, call, on: &shard, journal: &journal) }
         var claimed: [ClaimedEntry] = []
         for id in ids {
@@ -57,26 +76,20 @@ extension GroupWriter {
         return claimed
     }
 
-    /// Returns how many of the slice's entries have been idle for long enough.
-    private mutating func indexSlice(
-        from first: StreamID, idleFor idleMillisMin: Int64, at now: UnixMillis, on shard: inout Shard
-    ) throws(CommandError) -> Int {
+    private mutating func indexSlice(from first: StreamID, on shard: inout Shard) throws(CommandError) {
         // The index sorts behind the pending entries, so their ranks hold.
         let ranks = shard.view(of: stream).ranks(under: .pending(of: name), from: first)
-        var idle = 0
-        for rank in ranks.prefix(Self.entriesPerSlice) {
+        for rank in ranks.prefix(Self.entriesPerStep) {
             let id = shard.view(of: stream).id(at: rank)
             var entry = shard.view(of: stream).pendingEntry(at: rank)
             entry.isIndexed = true
             try shard.put(.pending(id, of: name), entry.bytes, in: &stream)
             try shard.put(.delivery(of: id, at: entry.deliveredMillis, in: name), ShortBytes(), in: &stream)
-            if entry.idleMillis(at: now) >= idleMillisMin { idle += 1 }
         }
-        group.firstUnindexed = ranks.dropFirst(Self.entriesPerSlice).first.map {
+        group.firstUnindexed = ranks.dropFirst(Self.entriesPerStep).first.map {
             shard.view(of: stream).id(at: $0)
         }
         try shard.put(.group(name), group.bytes, in: &stream)
-        return idle
     }
 }
 

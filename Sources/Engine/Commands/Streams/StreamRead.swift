@@ -12,6 +12,7 @@ struct StreamRead: SpanningCommand {
         var entries: ReplyPart?
         var lastID = StreamID.zero
         var hasGroup = true
+        var isPrepared = true
     }
 
     private enum Start: Sendable {
@@ -55,11 +56,11 @@ struct StreamRead: SpanningCommand {
         delivers = group == nil || keys.count == 1
     }
 
-    /// Whether a call has the BLOCK option.
+    /// Whether a call has the BLOCK option, or CLAIM, which may take several steps.
     static func blocks(_ arguments: Arguments) -> Bool {
         var index = 1
         while index < arguments.count, !arguments[index].spells("streams") {
-            if arguments[index].spells("block") { return true }
+            if arguments[index].spells("block") || arguments[index].spells("claim") { return true }
             index += arguments[index].spells("group") ? 3 : arguments[index].spells("count") ? 2 : 1
         }
         return false
@@ -75,6 +76,11 @@ struct StreamRead: SpanningCommand {
                 let stream = try shard.readCollection(.stream, call, key: key)
                 guard shard.view(of: stream).group(group.name) == nil else { continue }
                 return request.refuse(call, key: key, reply: &reply)
+            }
+        }
+        for key in request.keys where request.claimMillis != nil {
+            guard try request.prepareClaim(call, key: key, on: &shard, journal: &journal) else {
+                return reply.block(request.wait(isPreparing: true))
             }
         }
         let (place, isSingle) = (reply.place(), request.keys.count == 1)
@@ -112,11 +118,12 @@ struct StreamRead: SpanningCommand {
         throws(CommandError)
         -> Piece
     {
+        let isPrepared = try prepareClaim(call, key: index, on: &shard, journal: &journal)
         var stream = try shard.readCollection(.stream, call, key: index)
         var writer = writer(of: stream, key: index, on: shard)
         var piece = Piece(
-            lastID: shard.view(of: stream).header.lastID, hasGroup: writer != nil)
-        guard delivers, group == nil || piece.hasGroup,
+            lastID: shard.view(of: stream).header.lastID, hasGroup: writer != nil, isPrepared: isPrepared)
+        guard delivers, isPrepared, group == nil || piece.hasGroup,
             let selection = try select(
                 in: &stream, by: &writer, call, key: index, on: &shard, journal: &journal)
         else { return piece }
@@ -135,7 +142,7 @@ struct StreamRead: SpanningCommand {
         -> Decision
     {
         var found: [(key: Int, entries: ReplyPart)] = []
-        var lastIDs: [StreamID] = []
+        var (lastIDs, isPrepared) = ([StreamID](), true)
         for (position, key) in keys.enumerated() {
             let piece = try pieces[position]
             if group != nil, !piece.hasGroup {
@@ -144,6 +151,11 @@ struct StreamRead: SpanningCommand {
             }
             if let entries = piece.entries { found.append((key, entries)) }
             lastIDs.append(piece.lastID)
+            isPrepared = isPrepared && piece.isPrepared
+        }
+        guard isPrepared || !found.isEmpty else {
+            reply.block(wait(isPreparing: true))
+            return .done
         }
         guard delivers else {
             delivers = true
@@ -204,20 +216,37 @@ struct StreamRead: SpanningCommand {
 
     /// - Parameter lastIDs: of each stream, for an XREAD that may block: what `$` stands for from now on.
     private func replyEmpty(_ call: borrowing Call, lastIDs: [StreamID], reply: inout ReplyWriter) {
-        guard let timeoutMillis, call.mayBlock else { return reply.nullArray() }
+        guard timeoutMillis != nil, call.mayBlock else { return reply.nullArray() }
         var fixedStarts: [Int: [UInt8]] = [:]
         for (position, key) in keys.enumerated() where group == nil {
             guard case .new = starts[position] else { continue }
             fixedStarts[key + keys.count] = Array(lastIDs[position].description.utf8)
         }
-        reply.block(
-            Wait(
-                for: .stream, keys: keys, timeoutMillis: timeoutMillis, replacing: fixedStarts,
-                needsAllKeys: group != nil && keys.count > 1, groupIndex: groupIndex, claimMillis: claimMillis
-            ))
+        reply.block(wait(replacing: fixedStarts))
+    }
+
+    private func wait(replacing fixedStarts: [Int: [UInt8]] = [:], isPreparing: Bool = false) -> Wait {
+        Wait(
+            for: .stream, keys: keys, timeoutMillis: timeoutMillis ?? 0, replacing: fixedStarts,
+            needsAllKeys: group != nil && keys.count > 1, groupIndex: groupIndex, claimMillis: claimMillis,
+            isPreparing: isPreparing, onlyPrepares: timeoutMillis == nil)
     }
 
     // MARK: Selecting entries
+
+    /// False if a stream that is read with CLAIM needs another step first. Nothing has been delivered then.
+    private func prepareClaim(_ call: borrowing Call, key: Int, on shard: inout Shard, journal: inout Records)
+        throws(CommandError) -> Bool
+    {
+        guard let claimMillis, case .new = starts[key - keys.lowerBound] else { return true }
+        let name = call.arguments[key]
+        guard
+            let stream = shard.collection(
+                .stream, name, shard.hash(name), in: call.database, at: call.now, .peek),
+            var writer = writer(of: stream, key: key, on: shard)
+        else { return true }
+        return try writer.prepareClaim(idleFor: claimMillis, call, on: &shard, journal: &journal)
+    }
 
     /// Nil for XREAD, and if the stream lacks the group.
     private func writer(of stream: CollectionRef, key: Int, on shard: borrowing Shard) -> GroupWriter? {

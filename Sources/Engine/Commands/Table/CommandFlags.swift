@@ -45,6 +45,10 @@ public struct CommandFlags: OptionSet, Hashable, BitwiseCopyable, Sendable {
     @inlinable public static var movableKeys: CommandFlags { CommandFlags(rawValue: 1 << 17) }
     /// Answers while a script overstays its time.
     @inlinable public static var allowBusy: CommandFlags { CommandFlags(rawValue: 1 << 18) }
+    /// Can add data without `denyOOM`, or has a subcommand that can: it waits for eviction, but is not refused for that flag. COMMAND INFO does not show it.
+    @inlinable package static var grows: CommandFlags { CommandFlags(rawValue: 1 << 19) }
+    /// Either of the two with which a command asks the memory limits.
+    @inlinable package static var addingData: CommandFlags { [.denyOOM, .grows] }
 
     /// Flags with their names, in print order.
     static let names: [(CommandFlags, StaticString)] = [

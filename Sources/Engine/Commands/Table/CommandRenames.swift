@@ -14,6 +14,7 @@ package struct CommandRenames: Sendable {
     /// New names, in lower case.
     private var aliases: [[UInt8]: CommandID] = [:]
     private var aliasLengthMax = 0
+    private var hasRenamedCommandLog = false
 
     /// No command is renamed.
     package init() {}
@@ -21,12 +22,17 @@ package struct CommandRenames: Sendable {
     /// Gives the command that is now called `old` another name; an empty one disables it.
     package mutating func rename(_ old: String, to new: String) throws(Failure) {
         let (oldName, newName) = (Self.lowercased(Array(old.utf8)), Self.lowercased(Array(new.utf8)))
-        guard let command = find(oldName.span.raw) else {
+        // That name may be hidden only by way of SLOWLOG.
+        let isImplied = oldName.span.raw.spells("commandlog") && !hasRenamedCommandLog
+        guard let command = isImplied ? .commandlog : find(oldName.span.raw) else {
             guard ForeignCommands.contains(old.lowercased()) else { throw .unknownCommand }
             return
         }
         guard newName == oldName || find(newName.span.raw) == nil else { throw .nameTaken }
         hidden.insert(command)
+        // A file of Redis's does not know the command that shows the same.
+        if command == .commandlog { hasRenamedCommandLog = true }
+        if command == .slowlog { hidden.insert(.commandlog) }
         if [.mcread, .mcalter, .mcstore].contains(command) { hidesItemCommands = true }
         aliases[oldName] = nil
         if !newName.isEmpty { aliases[newName] = command }

@@ -1,3 +1,5 @@
+import Wire
+
 /// What dispatch needs to know of a command, in one sixteen-byte read.
 ///
 ///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 | propagation 1 | has body 1 |
@@ -17,7 +19,8 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     init(_ spec: CommandSpec) {
         // A container that runs on a shard writes if one of its subcommands does.
         let writing = spec.route == .connection ? [] : spec.subcommands.filter { $0.flags.contains(.write) }
-        flags = writing.reduce(spec.flags) { $0.union($1.flags.intersection([.write, .denyOOM])) }
+        let grows = spec.subcommands.contains { $0.flags.contains(.denyOOM) }
+        flags = spec.flags.union(writing.isEmpty ? [] : .write).union(grows ? .grows : [])
         arity = Int16(spec.arity)
         route = spec.route
         hasBody = spec.body != nil
@@ -30,6 +33,20 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     @inlinable
     public func accepts(argumentCount: Int) -> Bool {
         _fastPath(argumentCount == Int(arity)) || arity < 0 && argumentCount &+ Int(arity) >= 0
+    }
+
+    /// Whether a full node refuses a request: its command has `denyOOM`, or its subcommand.
+    @inlinable @inline(__always)
+    package func deniesOOM(_ command: CommandID, _ arguments: borrowing Arguments) -> Bool {
+        flags.contains(.denyOOM) || flags.contains(.grows) && Self.subcommandDeniesOOM(command, arguments)
+    }
+
+    @usableFromInline @inline(never)
+    static func subcommandDeniesOOM(_ command: CommandID, _ arguments: borrowing Arguments) -> Bool {
+        guard command.isContainer, let id = CommandTable.namedSubcommand(of: command, arguments) else {
+            return false
+        }
+        return CommandTable.spec(of: id).flags.contains(.denyOOM)
     }
 
     /// Says whether every key has what belongs to it. MSET with an odd one out must not be split over shards: any

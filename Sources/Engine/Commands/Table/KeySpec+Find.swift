@@ -161,7 +161,7 @@ extension CommandSpec {
 
     /// The keys to which the command may add data. Not optional, so that a lookup copies nothing.
     fileprivate var growingKeys: KeySpec {
-        guard flags.contains(.denyOOM) else { return .undeclared([]) }
+        guard !flags.isDisjoint(with: .addingData) else { return .undeclared([]) }
         return keySpecs.first { !$0.flags.isDisjoint(with: [.insert, .update]) } ?? .undeclared([])
     }
 

@@ -22,6 +22,8 @@ package enum RepeatedCommand: Equatable {
             self = Self.unknownOptions(request)
         } else if isWrite {
             self = command.knowsOptions(of: request) ? .write(command) : Self.unknownOptions(request)
+        } else if FlushRecord.dueMillis(in: request) != nil {
+            self = .write(.mcflush)
         } else if command == .pfcount || command == .script {
             // PFCOUNT only caches its result in the string, and scripts arrive as their effects.
             self = .withoutEffect

@@ -4,17 +4,15 @@ import Wire
 /// Writes one collection, a slice at a time, as a count and its elements: the encodings that every version of Redis reads.
 struct CollectionEncoder {
     private var rank = 0
-    private var deadlineRank = 0
+    private var producerRank = 0
     private var stream = StreamEncoder()
     private var compression = SnapshotCompression()
     private let compresses: Bool
     /// Set only for a hash with field TTLs, which `appendValue` then writes among the fields.
-    var dialect = RDBDialect.compatible
+    var dialect: RDBDialect?
 
     /// A slice ends early after so many bytes.
     static let sliceBytes = 64 << 10
-
-    private static let unannouncedDeadlinesMax = 128
 
     init(compresses: Bool) { self.compresses = compresses }
 
@@ -36,14 +34,14 @@ struct CollectionEncoder {
         if view.kind == .stream { return stream.append(view, to: &buffer, atMost: count) }
         var earliest: Int64 = 0
         if dialect == .redis {
-            view.forEachDeadline(in: 0..<1) { _, deadline in earliest = deadline.rawValue }
+            earliest = view.firstDeadline?.rawValue ?? 0
             if rank == 0 { buffer.append(word: UInt64(earliest), length: 8) }
         }
         if rank == 0 { buffer.appendRDB(length: UInt64(view.count)) }
         let end = count == .max ? .max : buffer.count + Self.sliceBytes
         let (kind, dialect) = (view.kind, dialect)
         view.forEach(in: rank..<rank + min(count, view.count - rank)) { element in
-            let deadline = dialect == .compatible ? nil : view.deadline(of: element.key)?.rawValue
+            let deadline = dialect == nil ? nil : view.deadline(of: element)?.rawValue
             if dialect == .redis { buffer.appendRDB(length: UInt64(deadline.map { $0 - earliest + 1 } ?? 0)) }
             append(element.key, to: &buffer)
             if case .hash = kind { append(element.value, to: &buffer) }
@@ -71,67 +69,49 @@ struct CollectionEncoder {
         return end == length
     }
 
-    /// Names the key before the first of many deadlines, so that a loader can store them as they come.
-    func announceDeadlines(of view: CollectionView, key: RawSpan, to buffer: inout ByteBuffer) {
-        guard deadlineRank == 0, view.deadlineCount > Self.unannouncedDeadlinesMax else { return }
-        buffer.append(RDB.Opcode.fact.rawValue)
-        buffer.appendRDB(length: UInt64(RDB.deadlineKeyName.utf8CodeUnitCount))
-        buffer.append(RDB.deadlineKeyName)
-        buffer.appendRDB(string: key, compressing: false)
-    }
-
-    /// The same of the AUX fields with the deadlines of a hash's fields, or with a stream's producer records.
-    mutating func appendDeadlines(
+    /// Appends the next AUX fields with a stream's producer records, and returns whether they were the last.
+    mutating func appendProducers(
         of view: CollectionView, to buffer: inout ByteBuffer, atMost count: Int = .max
     ) -> Bool {
-        if view.kind == .stream { return appendProducers(of: view, to: &buffer, atMost: count) }
-        let end = deadlineRank + min(count, view.deadlineCount - deadlineRank)
-        view.forEachDeadline(in: deadlineRank..<end) { field, deadline in
-            buffer.append(RDB.Opcode.fact.rawValue)
-            buffer.appendRDB(length: UInt64(RDB.deadlineName.utf8CodeUnitCount))
-            buffer.append(RDB.deadlineName)
-            buffer.appendRDB(length: UInt64(8 + field.byteCount))
-            buffer.append(word: UInt64(deadline.rawValue), length: 8)
-            buffer.append(field)
-        }
-        deadlineRank = end
-        return end == view.deadlineCount
-    }
-
-    private mutating func appendProducers(
-        of view: CollectionView, to buffer: inout ByteBuffer, atMost count: Int
-    ) -> Bool {
+        guard view.kind == .stream else { return true }
         let total = view.producerNoteCount
-        for _ in 0..<min(count, total - deadlineRank) {
-            let note = view.producerNote(at: deadlineRank).bytes
+        for _ in 0..<min(count, total - producerRank) {
+            let note = view.producerNote(at: producerRank).bytes
             buffer.append(RDB.Opcode.fact.rawValue)
             buffer.appendRDB(length: UInt64(ProducerNote.name.utf8CodeUnitCount))
             buffer.append(ProducerNote.name)
             buffer.appendRDB(length: UInt64(note.count))
             buffer.append(note)
-            deadlineRank += 1
+            producerRank += 1
         }
-        return deadlineRank == total
+        return producerRank == total
     }
 }
 
-// A collection's payload has the deadlines of hash fields between value and version, where Redis does not look.
+// A stream's payload has its producer records between value and version, where Redis does not look.
 extension DumpPayload {
-    package static func append(_ view: CollectionView, compressing: Bool, to buffer: inout ByteBuffer) {
+    /// - Parameter dialect: for the TTLs of hash fields. With nil they are left out, and the caller sets them by commands.
+    package static func append(
+        _ view: CollectionView, in dialect: RDBDialect?, compressing: Bool, to buffer: inout ByteBuffer
+    ) {
         let start = buffer.count
         var encoder = CollectionEncoder(compresses: compressing)
-        buffer.append(CollectionEncoder.type(of: view.kind))
+        if view.deadlineCount > 0 { encoder.dialect = dialect }
+        buffer.append(encoder.dialect?.typeOfHashWithTTLs ?? CollectionEncoder.type(of: view.kind))
         while !encoder.appendValue(of: view, to: &buffer) {}
-        _ = encoder.appendDeadlines(of: view, to: &buffer)
-        buffer.append(word: UInt64(RDB.versionWritten), length: 2)
+        _ = encoder.appendProducers(of: view, to: &buffer)
+        buffer.append(word: UInt64(encoder.dialect?.version ?? RDB.versionWritten), length: 2)
         buffer.append(word: CRC64.of(buffer.bytes.from(start)), length: 8)
     }
 
     /// Writes the six arguments of the RESTORE command that recreates a collection.
     package static func writeRestore(
-        _ key: RawSpan, _ view: CollectionView, expiry: UnixMillis?, to writer: inout ReplyWriter
+        _ key: RawSpan, _ view: CollectionView, in dialect: RDBDialect?, expiry: UnixMillis?,
+        to writer: inout ReplyWriter
     ) {
-        writeRestore(key, expiry: expiry, to: &writer) { append(view, compressing: false, to: &$0) }
+        writeRestore(key, expiry: expiry, to: &writer) {
+            append(view, in: dialect, compressing: false, to: &$0)
+        }
     }
 
     /// The collection of a payload that `isWhole`. Nil where it holds none, an empty one, or is damaged.
@@ -153,11 +133,12 @@ extension DumpPayload {
         if shard.kind(of: id) == .string { return valueBytes(ofString: shard.value(of: id)) }
         let view = shard.view(of: id)
         var (encoder, total, isDone) = (CollectionEncoder(compresses: true), 0, false)
+        if view.deadlineCount > 0 { encoder.dialect = .redis }
         var slice = ByteBuffer()
         while !isDone {
             isDone =
                 encoder.appendValue(of: view, to: &slice, atMost: 1024)
-                ? encoder.appendDeadlines(of: view, to: &slice) : false
+                ? encoder.appendProducers(of: view, to: &slice) : false
             total += slice.count
             slice.removeAll()
         }

@@ -17,7 +17,7 @@ import Wire
 /// Source: rdb.h and rdb.c of Redis 7.0; for later versions files that Redis 7.2 to 8.8 and Valkey 9.1 have written, and for
 /// versions 15 and 81 their descriptions.
 public enum RDB {
-    /// The version that is written: the newest that redis-server 7.0 reads.
+    /// The version that is written unless hash fields have TTLs: the newest that redis-server 7.0 reads.
     public static let versionWritten = 10
     /// The versions of Redis that are read.
     public static let versionsRead = 1...15

@@ -2,8 +2,8 @@ import Keyspace
 import Wire
 
 extension RDB {
-    /// The AUX field that gives one field of the next key's hash a deadline: eight bytes of milliseconds, then the field. Redis 7.0
-    /// passes over it and keeps the field for good.
+    /// The AUX field that gives one field of the next key's hash a deadline: eight bytes of milliseconds, then the field. Only
+    /// the files and payloads of releases up to 0.8.0 have it.
     static var deadlineName: StaticString { "field-ttl" }
 
     /// The AUX field that stands before many of those and holds their hash's key.

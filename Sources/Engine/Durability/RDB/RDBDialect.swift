@@ -1,27 +1,20 @@
-/// How a snapshot stores the TTLs of hash fields. Files are always `compatible`; the others are for a full sync.
+/// How a snapshot or a payload stores a hash with field TTLs, which Redis and Valkey encode differently. A server that has no such TTLs, or
+/// reads only the other encoding, refuses the data. All other data is RDB 10 in either dialect.
 package enum RDBDialect: Sendable {
-    /// RDB 10, with the TTLs in AUX fields that only Coronet reads.
-    case compatible
-    /// RDB 12 of Redis 7.4 and later.
+    /// RDB 12 of Redis 7.4 and later. Files always have this one.
     case redis
-    /// RDB 80 of Valkey 9.
+    /// RDB 80 of Valkey 9, for a full sync and `MIGRATE`.
     case valkey
 
+    var version: Int { self == .redis ? 12 : RDB.valkeyVersion }
+
     /// The first bytes of a snapshot.
-    var signature: String {
-        switch self {
-        case .compatible: "REDIS00\(RDB.versionWritten)"
-        case .redis: "REDIS0012"
-        case .valkey: "VALKEY0\(RDB.valkeyVersion)"
-        }
+    func signature(hasFieldTTLs: Bool) -> String {
+        !hasFieldTTLs
+            ? "REDIS00\(RDB.versionWritten)" : self == .redis ? "REDIS00\(version)" : "VALKEY0\(version)"
     }
 
-    /// The type of a hash that has the TTLs among its fields.
-    var typeOfHashWithTTLs: UInt8? {
-        switch self {
-        case .compatible: nil
-        case .redis: 24
-        case .valkey: 22
-        }
+    var typeOfHashWithTTLs: UInt8 {
+        self == .redis ? RDBType.hashWithEarliestDeadline : RDBType.hashWithDeadlines
     }
 }

@@ -4,7 +4,7 @@ import Wire
 /// Writes the RESTORE command of one snapshot entry, a slice at a time. The payload's length stands before it, so the value is
 /// encoded twice: first only to count its bytes.
 struct RestoreRecord {
-    private enum Stage { case type, value, deadlines }
+    private enum Stage { case type, value, producers }
 
     private var stage = Stage.type
     private var encoder = CollectionEncoder(compresses: false)
@@ -55,9 +55,9 @@ struct RestoreRecord {
                     return false
                 }
             }
-            stage = .deadlines
+            stage = .producers
         }
-        guard encoder.appendDeadlines(of: entry.collection, to: &bytes, atMost: count) else { return false }
+        guard encoder.appendProducers(of: entry.collection, to: &bytes, atMost: count) else { return false }
         DumpPayload.appendVersion(after: entry.kind == .string ? entry.tag : [], entry.tags, to: &bytes)
         return true
     }

@@ -30,8 +30,7 @@ struct SnapshotCollection: ~Copyable {
 
     /// Only RESTORE says all of these in a way that Redis 7.0 accepts.
     private static func needsRestore(_ entry: borrowing SnapshotEntry) -> Bool {
-        entry.kind == .stream || entry.collection.deadlineCount > 0
-            || entry.kind == .string && !(entry.tag.isEmpty && entry.tags.isEmpty)
+        entry.kind == .stream || entry.kind == .string && !(entry.tag.isEmpty && entry.tags.isEmpty)
     }
 
     /// Encodes about so many more elements, and returns whether they were the last.
@@ -44,13 +43,11 @@ struct SnapshotCollection: ~Copyable {
         }
         if !hasHead {
             if entry.collection.deadlineCount > 0 { encoder.dialect = options.dialect }
-            if encoder.dialect == .compatible {
-                encoder.announceDeadlines(of: entry.collection, key: entry.key, to: &bytes)
-                guard encoder.appendDeadlines(of: entry.collection, to: &bytes, atMost: count) else {
-                    return false
-                }
-            }
-            bytes.append(headOf: entry, options, type: encoder.dialect.typeOfHashWithTTLs)
+            guard
+                entry.kind != .stream
+                    || encoder.appendProducers(of: entry.collection, to: &bytes, atMost: count)
+            else { return false }
+            bytes.append(headOf: entry, options, type: encoder.dialect?.typeOfHashWithTTLs)
             bytes.appendRDB(string: entry.key, compressing: false)
             hasHead = true
         }
@@ -100,5 +97,25 @@ struct SnapshotCollection: ~Copyable {
         writer.bulk(name)
         writer.bulk(entry.key)
         writer.raw(words.buffer.bytes)
+        guard entry.collection.deadlineCount > 0 else { return }
+        // Not by RESTORE: Redis 7.0 would skip that, and start without the hash. An unknown command stops it.
+        entry.collection.forEach(in: first..<rank) { element in
+            guard let deadline = entry.collection.deadline(of: element) else { return true }
+            writer.array(6)
+            writer.writeFieldDeadline(deadline, of: element.key, in: entry.key)
+            return true
+        }
+    }
+}
+
+extension ReplyWriter {
+    /// Writes the six arguments of the HPEXPIREAT command that gives a hash field its deadline.
+    package mutating func writeFieldDeadline(_ deadline: UnixMillis, of field: RawSpan, in key: RawSpan) {
+        bulk("HPEXPIREAT" as StaticString)
+        bulk(key)
+        bulk(integer: deadline.rawValue)
+        bulk("FIELDS" as StaticString)
+        bulk(integer: 1)
+        bulk(field)
     }
 }

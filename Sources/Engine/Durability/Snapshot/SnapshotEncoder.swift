@@ -41,9 +41,6 @@ public final class SnapshotEncoder: SnapshotSink {
     package var backlogBytes: Int { pendingBytes - slicedBytes }
     private var slicedBytes = 0
 
-    /// Whether a hash with field TTLs has been taken.
-    package private(set) var hasFieldTTLs = false
-
     /// A chunk is full from here on: large enough that the disk does not mind, small enough to be written soon.
     public static let chunkBytes = 512 << 10
     /// Chunks that do not grow, and what one holds: entries of up to 16 KiB never overflow it.
@@ -83,7 +80,6 @@ public final class SnapshotEncoder: SnapshotSink {
     }
 
     private func take(collection entry: borrowing SnapshotEntry) {
-        if entry.collection.deadlineCount > 0 { hasFieldTTLs = true }
         whole.reset(compresses: options.compresses && !entry.isHurried)
         while !whole.encode(entry, options, atMost: .max) {}
         append(whole.bytes, in: entry.database, isLast: true)
@@ -170,7 +166,6 @@ extension SnapshotEncoder: SlicingSnapshotSink {
     package func takeSlice(of entry: borrowing SnapshotEntry, atMost elements: Int) -> Bool {
         let isDivisible = SnapshotCollection.isDivisible(entry, options)
         if !isSlicing {
-            if entry.collection.deadlineCount > 0 { hasFieldTTLs = true }
             sliced.reset(compresses: options.compresses)
             if entry.isHuge, !isDivisible { beginStreaming(in: entry.database) }
         }

@@ -67,15 +67,15 @@ public enum SnapshotLayout {
     public static func header(
         facts: [(name: String, value: String)], databases: [(number: Int, keys: Int, expiring: Int)]
     ) -> [UInt8] {
-        header(facts: facts, databases: databases, dialect: .compatible)
+        header(facts: facts, databases: databases, dialect: .redis, hasFieldTTLs: false)
     }
 
     package static func header(
         facts: [(name: String, value: String)], databases: [(number: Int, keys: Int, expiring: Int)],
-        dialect: RDBDialect
+        dialect: RDBDialect, hasFieldTTLs: Bool
     ) -> [UInt8] {
         var buffer = ByteBuffer()
-        buffer.append(dialect.signature)
+        buffer.append(dialect.signature(hasFieldTTLs: hasFieldTTLs))
         for fact in facts { buffer.appendRDB(fact: fact.name, fact.value) }
         for database in databases where database.keys > 0 {
             buffer.append(RDB.Opcode.select.rawValue)

@@ -10,7 +10,7 @@ public struct SnapshotOptions: Sendable {
     public var sumsRecords = true
     /// Chunks are padded to whole pages, so that they can be written past the page cache. Not with `writesRecords`.
     public var fillsPages = false
-    package var dialect = RDBDialect.compatible
+    package var dialect = RDBDialect.redis
 
     /// What is said about the last use of a key: what the eviction policy goes by, as in Redis.
     public enum Usage: Sendable {

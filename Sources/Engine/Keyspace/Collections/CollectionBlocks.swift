@@ -44,7 +44,7 @@ extension Shard {
             guard let original = copy.trees else {
                 return store(bytes, copy.kind, copy.encoding, key, hash, in: index, expiry: expiry, at: now)
             }
-            guard let trees = rebuild(original, copy.kind, from: bytes.start, heap: databases[index].heap)
+            guard let trees = self.copy(original, copy.kind, from: bytes.start, heap: databases[index].heap)
             else { return nil }
             guard copy.hasher.secretA == memberHasher.secretA, copy.hasher.secretB == memberHasher.secretB
             else {
@@ -59,81 +59,18 @@ extension Shard {
                 let value = ByteRun(scratch, MemoryLayout<Trees>.size)
                 return store(value, copy.kind, copy.encoding, key, hash, in: index, expiry: expiry, at: now)
             }
-            if let id {
-                rescheduleFields(of: entry(id), index.number)
-            } else {
-                for tree in trees.all { release(tree) }
-            }
+            if id == nil { for tree in trees.all { release(tree) } }
             return id
         }
-    }
-
-    private mutating func rebuild(_ original: Trees, _ kind: ValueKind, from start: Address, heap: Int)
-        -> Trees?
-    {
-        var (trees, source) = (Trees(kind, heap: heap), start)
-        var (made, records) = ([Handle](), CopiedRecords())
-        for index in Trees.orderOfCopying where original[index].root != .none {
-            records.begin(original[index])
-            guard let root = rebuildBlock(from: &source, heap: heap, made: &made, &records) else {
-                for block in made { arena.free(block) }
-                return nil
-            }
-            trees[index].root = root
-            trees[index].count = original[index].count
-            trees[index].bytes = original[index].bytes
-        }
-        return trees
-    }
-
-    /// Allocates the block at `source` and those that it refers to, and moves `source` behind them.
-    private mutating func rebuildBlock(
-        from source: inout Address, heap: Int, made: inout [Handle], _ records: inout CopiedRecords
-    ) -> Handle? {
-        let original = TreeNode(copyAt: source, arena.addresses)
-        guard let block = allocateBlock(blockBytes(of: original), heap: heap) else { return nil }
-        made.append(block)
-        let node = TreeNode(block, arena.addresses)
-        node.base.copy(from: source, count: original.usedBytes)
-        node.references = 1
-        source = source + original.usedBytes
-        if node.level == TreeNode.recordLevel { return block }
-        guard node.level == 0 else {
-            for index in 0..<node.count {
-                guard let child = rebuildBlock(from: &source, heap: heap, made: &made, &records) else {
-                    return nil
-                }
-                node.setChild(index, child)
-            }
-            return block
-        }
-        var isWhole = true
-        node.pack.forEachBlock(from: Pack.Position(), to: node.count) { old, position in
-            guard isWhole,
-                let record = records.share(old, node.addresses)
-                    ?? rebuildBlock(from: &source, heap: heap, made: &made, &records)
-            else { return isWhole = false }
-            records.note(record, for: old)
-            node.payload.store(record.rawValue, at: position.offset)
-        }
-        return isWhole ? block : nil
     }
 }
 
 extension TreeNode {
-    /// A block's bytes outside the arena. The blocks that it refers to must not be followed.
-    fileprivate init(copyAt base: Address, _ addresses: AddressMap) {
-        (handle, self.base, self.addresses) = (.none, base, addresses)
-    }
-
-    var usedBytes: Int {
-        Self.headerBytes + (level == Self.recordLevel ? record.count : payloadBytes)
-    }
-
     fileprivate func append(to bytes: inout [UInt8], withRecords: Bool) {
         // Unsafe: the bytes are the block's.
         unsafe bytes.append(contentsOf: ByteRun(base, usedBytes).buffer)
-        guard level > 0 || withRecords else { return }
+        guard level != Self.recordLevel, level > 0 || withRecords else { return }
+        if level == 0 { prefetchRecords() }
         forEachReferenced { TreeNode($0, addresses).append(to: &bytes, withRecords: withRecords) }
     }
 }

@@ -13,6 +13,8 @@ import Memory
     private(set) var longest = 0
     /// Of hash fields.
     package private(set) var deadlines: [(field: [UInt8], time: UnixMillis)] = []
+    /// What they add to a pack.
+    var deadlineBytes: Int { deadlines.count * RecordFormat.deadlineBytes }
     /// Further elements of an ordered map, which `count`, `byteCount` and `forEach` leave out.
     var sortedRun: SortedRun?
 

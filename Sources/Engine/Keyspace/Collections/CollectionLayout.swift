@@ -53,7 +53,7 @@ struct Trees: BitwiseCopyable {
     var byScore: Tree
     /// The heap of the entry's database. After a move, the trees may lie in another.
     var home: UInt16
-    /// When `Database.fieldExpiries` has this hash looked at, no later than its first deadline; 0 for never.
+    /// See `Entry.fieldsDue`.
     var due: UInt64 = 0
 
     init(_ kind: ValueKind, heap: Int) {
@@ -115,6 +115,15 @@ extension EntryHeader {
     /// The value is `Trees`: one bit of the encoding says so.
     var hasTrees: Bool { word & 8 != 0 }
 
+    /// A hash in the encoding `listpackex`.
+    var isTimedPack: Bool {
+        word & 0xFF == UInt64(ValueKind.hash.rawValue) << 4 | UInt64(Encoding.listpackex.rawValue)
+    }
+    /// Such a hash, or one with trees.
+    var mayHaveFieldDeadlines: Bool { word & 12 != 0 && kind == .hash }
+
+    @inline(__always) var packFormat: RecordFormat { isTimedPack ? .timedPair : kind.packFormat }
+
     mutating func setKind(_ kind: ValueKind) { word = word & ~0xF0 | UInt64(kind.rawValue) << 4 }
 }
 
@@ -142,6 +151,8 @@ extension Pack {
 
     func writeCount() { base.store(UInt16(count), at: byteCount) }
 
+    @inline(never) func findTimed(_ key: ByteRun) -> Position? { find(key, .timedPair) }
+
     /// In a set of whole numbers.
     func find(number key: ByteRun) -> Position? {
         guard key.isWholeNumber else { return nil }
@@ -149,14 +160,29 @@ extension Pack {
         return isFound ? position : nil
     }
 
+    /// The first record of a `timedPair` pack whose deadline is before a time.
+    func firstExpired(before horizon: UInt64) -> Record? {
+        var found: Record?
+        _ = forEach(in: 0..<count, reversed: false) {
+            if RecordFormat.timedPair.prefix(of: $0) &- 1 < horizon &- 1 {
+                found = RecordFormat.timedPair.read($0)
+            }
+            return found == nil
+        }
+        return found
+    }
+
     /// In a small set, sorted set or hash: the record with this key, and where the new one belongs while that is still there.
     func place(_ record: Record, _ kind: ValueKind, _ encoding: Encoding) -> (old: Position?, new: Position) {
-        if encoding == .intset, record.key.isWholeNumber {
+        if encoding == .intset, kind == .set, record.key.isWholeNumber {
             let (position, isFound) = seek(number: record.key)
             return (isFound ? position : nil, position)
         }
         if kind == .sortedSet { return (find(record.key, .shortScored), seek(record, .shortScored).0) }
-        let old = kind == .hash ? find(record.key, .pair) : find(record.key, .plain)
+        let old =
+            kind != .hash
+            ? find(record.key, .plain)
+            : encoding == .listpack ? find(record.key, .pair) : findTimed(record.key)
         return (old, old ?? end)
     }
 }

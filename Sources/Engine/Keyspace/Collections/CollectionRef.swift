@@ -49,7 +49,7 @@ extension Shard {
         let entry = Entry(id.handle, arena.addresses)
         guard entry.header.kind == kind else { return nil }
         (collection.id, collection.count) = (id, entry.elementCount(arena.addresses))
-        if kind == .hash, entry.header.hasTrees, hasExpiredFields(entry, at: now) {
+        if kind == .hash, entry.header.mayHaveFieldDeadlines, hasExpiredFields(entry, at: now) {
             collection.hidesExpiredFields = true
             if isWrite
                 || mode != .peek && !keepsExpired

@@ -30,12 +30,12 @@ import Memory
     package let kind: ValueKind
     @usableFromInline package let count: Int
     /// Nil for a key that is not there.
-    private let entry: Entry?
+    let entry: Entry?
     private let hasTrees: Bool
     let addresses: AddressMap
     let hasher: KeyHasher
     /// Hash fields with an earlier deadline have expired, but may not be removed yet; 0 where there are none.
-    private let horizon: UInt64
+    let horizon: UInt64
 
     @_lifetime(immortal)
     init(
@@ -101,10 +101,10 @@ import Memory
     @usableFromInline func run(in ranks: Range<Int>, reversed: Bool) -> RecordRun {
         precondition(ranks.lowerBound >= 0 && ranks.upperBound <= count, "a rank beyond the collection")
         if let trees { return trees.ranked(kind).run(in: ranks, reversed: reversed, addresses) }
-        guard let pack else { preconditionFailure("a key that is not there has no ranks") }
+        guard let entry, let pack else { preconditionFailure("a key that is not there has no ranks") }
         return RecordRun(
             pack, from: pack.position(reversed ? ranks.upperBound : ranks.lowerBound), limit: ranks.count,
-            reversed: reversed, kind.packFormat)
+            reversed: reversed, entry.header.packFormat)
     }
 
     /// Visits those of some ranks of a list that hold `element`, until `body` answers false.
@@ -134,6 +134,7 @@ import Memory
     func find(_ key: ByteRun) -> Record? {
         if case .stream = kind { return findInMap(key) }
         if let pack {
+            if entry?.header.isTimedPack == true { return findLive(key, inTimed: pack) }
             let position =
                 switch kind {
                 case .hash: pack.find(key, .pair)
@@ -149,7 +150,7 @@ import Memory
         return trees.main.find(hasher.record(key, .empty, trees.main.format), addresses)
     }
 
-    private func score(_ key: ByteRun, _ trees: Trees) -> UInt64? {
+    func score(_ key: ByteRun, _ trees: Trees) -> UInt64? {
         trees.byKey.find(hasher.record(key, .empty, .hashedScore), addresses)?.value.start.load(UInt64.self)
     }
 
@@ -231,68 +232,6 @@ import Memory
             return true
         }
         return next
-    }
-
-    // MARK: Deadlines of hash fields
-
-    package var deadlineCount: Int { kind == .hash ? trees?.byScore.count ?? 0 : 0 }
-
-    package func deadline(of field: RawSpan) -> UnixMillis? {
-        guard kind == .hash, let trees else { return nil }
-        return score(ByteRun(field), trees).map { UnixMillis(rawValue: Int64($0)) }
-    }
-
-    /// Visits fields with their deadlines, the earliest first.
-    package func forEachDeadline(in ranks: Range<Int>, _ body: (RawSpan, UnixMillis) -> Void) {
-        precondition(
-            ranks.lowerBound >= 0 && ranks.upperBound <= deadlineCount, "a rank beyond the deadlines")
-        trees?.byScore.forEach(in: ranks, reversed: false, addresses) { record in
-            body(Element(record).key, UnixMillis(rawValue: Int64(record.prefix)))
-            return true
-        }
-    }
-
-    /// Fields have expired that are not removed yet. Lookups by key do not find them;
-    /// whoever goes by rank asks `isExpired`.
-    package var hasExpiredFields: Bool { horizon != 0 }
-
-    /// `count` without them.
-    package var liveCount: Int {
-        guard horizon != 0, let tree = trees?.byScore else { return count }
-        return count
-            - tree.rank(of: tree.path(to: Record(prefix: horizon, key: .empty), addresses).path, addresses)
-    }
-
-    package func isExpired(_ field: RawSpan) -> Bool {
-        guard horizon != 0, let trees, let deadline = score(ByteRun(field), trees) else { return false }
-        return deadline < horizon
-    }
-
-    /// At most so many expired fields are in the way of `forEachLive`.
-    package var passedCount: Int { liveCount > 0 && deadlineCount < count ? count - liveCount : 0 }
-
-    /// Visits the fields of a hash that `hasExpiredFields`, without those, until `body` answers false.
-    package func forEachLive(_ body: (Element) -> Bool) {
-        guard let trees, case var left = liveCount, left > 0 else { return }
-        guard deadlineCount < count else {
-            // All live fields are at the end of the deadlines.
-            return trees.byScore.forEach(in: count - left..<count, reversed: false, addresses) { timed in
-                trees.main.find(hasher.record(timed.key, .empty, .hashedPair), addresses).map {
-                    body(Element($0))
-                } ?? true
-            }
-        }
-        // Both trees are in the order of the hashes, and the fields with deadlines are among the others.
-        var deadlines = TreeReader(trees.byKey, addresses)
-        var timed: Record? = deadlines.next()
-        forEachRecord(in: 0..<count, reversed: false) { field in
-            if let next = timed, next.prefix == field.prefix, next.key.isEqual(to: field.key) {
-                timed = deadlines.isAtEnd ? nil : deadlines.next()
-                if next.value.start.load(UInt64.self) < horizon { return true }
-            }
-            left -= 1
-            return body(Element(field)) && left > 0
-        }
     }
 }
 

@@ -1,4 +1,3 @@
-import CacheTables
 import Memory
 
 // Building the trees of a whole collection: its records are sorted first, and then written one leaf at a time.
@@ -25,6 +24,7 @@ extension Shard {
         var blocks = LongBlocks()
         defer { for block in blocks.all { letGo(of: TreeNode(block, arena.addresses), heap: heap) } }
         if image.longest > RecordFormat.shortKeyBytesMax {
+            blocks = LongBlocks(for: image)
             for element in elements where element.element.key.count > RecordFormat.shortKeyBytesMax {
                 guard let block = makeBlock(for: element.record, .hashedScore, heap: heap) else {
                     return .noRoom
@@ -43,17 +43,26 @@ extension Shard {
     /// The blocks of a sorted set's long members, which are made before its trees.
     private struct LongBlocks {
         private(set) var all: [Handle] = []
-        /// By where the element lies in its image.
-        private var byPlace = FlatMap<Int, Handle>()
+        /// By where the element lies in its image, in steps that no long element is shorter than.
+        private var byPlace: [Handle] = []
+        private var start = Address.nowhere
+        private static var step: Int { 32 }
+
+        init() {}
+
+        init(for image: CollectionImage) {
+            byPlace = Array(repeating: .none, count: image.byteCount / Self.step + 1)
+            start = image.withElements(\.start)
+        }
 
         mutating func add(_ block: Handle, for element: SortedElement) {
             all.append(block)
-            byPlace[element.element.start.distance(from: .nowhere)] = block
+            byPlace[element.element.start.distance(from: start) / Self.step] = block
         }
 
         @inline(__always) subscript(element: SortedElement) -> Handle? {
             guard !all.isEmpty, element.element.key.count > RecordFormat.shortKeyBytesMax else { return nil }
-            return byPlace[element.element.start.distance(from: .nowhere)]
+            return byPlace[element.element.start.distance(from: start) / Self.step]
         }
     }
 
@@ -200,6 +209,9 @@ extension Shard {
             guard addLeaf(payload: dataBytes + end - first, at: &path, in: &tree) else { return false }
             let leaf = node(path, 0)
             var offset = 0
+            for index in first..<end where !blocks.all.isEmpty {
+                if let block = blocks[elements[index]] { TreeNode(block, leaf.addresses).base.prefetch() }
+            }
             for index in first..<end {
                 var length = Pack.outside
                 if let block = blocks[elements[index]] {

@@ -203,17 +203,25 @@ extension Shard {
         return id
     }
 
-    /// `store`, of the value of a collection's entry.
+    /// `store`, of the value of a collection's entry. It has the deadlines of a hash's fields looked after.
     mutating func store(
         _ value: ByteRun, _ kind: ValueKind, _ encoding: Encoding, _ key: RawSpan, _ hash: KeyHash,
         in index: DatabaseIndex, expiry: ExpiryChange, at now: UnixMillis
     ) -> EntryID? {
         // Unsafe: the caller holds the value.
         let bytes = unsafe value.buffer
+        let isTimedPack = kind == .hash && encoding == .listpackex
+        if isTimedPack { newFlags |= EntryHeader.tagged }
         let id = unsafe store(
             key, hash, in: index, value: RawSpan(_unsafeBytes: bytes), encoding: encoding, expiry: expiry,
             at: now)
-        if let id { entry(id).header.setKind(kind) }
+        if isTimedPack { newFlags &= ~EntryHeader.tagged }
+        guard let id else { return nil }
+        entry(id).header.setKind(kind)
+        if entry(id).header.mayHaveFieldDeadlines {
+            entry(id).fieldsDue = 0
+            rescheduleFields(of: entry(id), index.number)
+        }
         return id
     }
 
@@ -243,7 +251,9 @@ extension Shard {
         let entry = Entry(id.handle, arena.addresses)
         let kind = entry.header.kind
         if entry.header.hasTrees { return remove(key, kind, from: &entry.trees) }
-        guard let position = entry.pack(arena.addresses).find(key, kind.packFormat) else { return false }
+        guard let position = entry.pack(arena.addresses).find(key, entry.header.packFormat) else {
+            return false
+        }
         removePacked(1, at: position, from: &id)
         return true
     }

@@ -1,37 +1,72 @@
 import Memory
 
-// Hash fields that expire. A hash keeps their deadlines as a sorted set keeps scores. Its database keeps (time, key) for each such
-// hash in `fieldExpiries`, where the background work finds those that are due.
+// Hash fields that expire. A database keeps (time, key) for each hash that has such fields in `fieldExpiries`, where the background
+// work finds those that are due.
+extension Entry {
+    /// When `Database.fieldExpiries` has this hash looked at; 0 for never. That is no later than its first deadline, or by
+    /// `Shard.receivedHashMillis` later. Only if it `mayHaveFieldDeadlines`.
+    var fieldsDue: UInt64 {
+        get { header.hasTrees ? trees.due : tagWord }
+        nonmutating set { if header.hasTrees { trees.due = newValue } else { tagWord = newValue } }
+    }
+}
+
 extension Shard {
     /// So many expired fields go when a command opens their hash, beside those that it names.
     package static var fieldsExpiredByUse: Int { 32 }
+
+    /// A hash that is being received is looked at again after so long.
+    static var receivedHashMillis: UInt64 { 1000 }
 
     /// Gives a field that is there a deadline.
     package mutating func setDeadline(
         of field: RawSpan, to deadline: UnixMillis, in hash: inout CollectionRef
     ) -> PutOutcome {
         precondition(hash.kind == .hash && hash.exists, "only the fields of a hash expire")
-        let record = Record(prefix: UInt64(max(1, deadline.rawValue)), key: ByteRun(field))
+        let record = Record(prefix: RecordFormat.prefix(ofDeadline: deadline), key: ByteRun(field))
         let database = hash.database.number
         return change(&hash) { shard, id in
-            guard shard.entry(id).header.hasTrees || shard.unpack(&id),
+            var outcome = shard.entry(id).header.hasTrees ? nil : shard.putPackedDeadline(record, in: &id)
+            if outcome == nil {
+                guard shard.entry(id).header.hasTrees || shard.unpack(&id) else { return .noRoom }
+                let entry = shard.entry(id)
+                outcome = shard.putScore(record, in: &entry.trees)
+            }
+            guard outcome != .noRoom else { return .noRoom }
+            if shard.entry(id).fieldsDue == 0 {
+                shard.rescheduleFields(of: shard.entry(id), database)
+            } else {
                 shard.scheduleFields(of: shard.entry(id), by: record.prefix, database)
-            else { return .noRoom }
-            let entry = shard.entry(id)
-            return shard.putScore(record, in: &entry.trees) == .noRoom ? .noRoom : .replaced
+            }
+            return .replaced
         }
     }
 
     /// Returns whether the field had a deadline.
+    @inline(__always)
     package mutating func clearDeadline(of field: RawSpan, in hash: inout CollectionRef) -> Bool {
-        guard view(of: hash).deadlineCount > 0 else { return false }
-        let field = ByteRun(field)
+        guard let id = hash.id, Entry(id.handle, arena.addresses).header.mayHaveFieldDeadlines else {
+            return false
+        }
+        return removeDeadline(of: field, in: &hash)
+    }
+
+    @inline(never)
+    private mutating func removeDeadline(of field: RawSpan, in hash: inout CollectionRef) -> Bool {
+        guard view(of: hash).deadline(of: field) != nil else { return false }
+        let record = Record(key: ByteRun(field))
         let outcome = change(&hash) { shard, id in
+            if !shard.entry(id).header.hasTrees {
+                if let outcome = shard.putPackedDeadline(record, in: &id) { return outcome }
+                guard shard.unpack(&id) else { return .noRoom }
+            }
             let entry = shard.entry(id)
-            return shard.removeScore(of: field, from: &entry.trees) ? .replaced : .unchanged
+            return shard.removeScore(of: record.key, from: &entry.trees) ? .replaced : .unchanged
         }
         return outcome == .replaced
     }
+
+    package func isTimedPack(_ id: EntryID) -> Bool { entry(id).header.isTimedPack }
 
     /// How many hashes of a database have a field with a deadline.
     package func countOfHashesWithDeadlines(in index: DatabaseIndex) -> Int {
@@ -39,19 +74,30 @@ extension Shard {
     }
 
     func hasExpiredFields(_ entry: Entry, at now: UnixMillis) -> Bool {
-        guard !isReplaying, let first = entry.trees.byScore.first(arena.addresses) else { return false }
-        return Int64(first.prefix) < now.rawValue && !isBeingReceived(entry)
+        expiredField(of: entry, at: now) != nil
     }
 
-    /// Removes fields whose time is over, the earliest first, and returns how many.
+    private func expiredField(of entry: Entry, at now: UnixMillis) -> ByteRun? {
+        guard !isReplaying, case let horizon = UInt64(clamping: now.rawValue), horizon > 0 else { return nil }
+        var found: Record?
+        if entry.header.hasTrees {
+            found = entry.trees.byScore.first(arena.addresses)
+        } else if entry.fieldsDue <= horizon + Self.receivedHashMillis {
+            found = entry.pack(arena.addresses).firstExpired(before: horizon)
+        }
+        guard let found, found.prefix < horizon, !isBeingReceived(entry) else { return nil }
+        return found.key
+    }
+
+    /// Removes fields whose time is over, and returns how many.
     @discardableResult
     package mutating func expireFields(of hash: inout CollectionRef, atMost countMax: Int) -> Int {
         var left = countMax
         let now = hash.now
         return expireFields(of: &hash) { shard, entry in
-            guard left > 0, shard.hasExpiredFields(entry, at: now) else { return nil }
+            guard left > 0 else { return nil }
             left -= 1
-            return entry.trees.byScore.first(shard.arena.addresses)?.key.copied()
+            return shard.expiredField(of: entry, at: now)?.copied()
         }
     }
 
@@ -69,7 +115,7 @@ extension Shard {
                 entry, .hash, shard.arena.addresses, shard.memberHasher, horizon: horizon)
             while let field = left.popFirst() {
                 // Unsafe: bytes of UInt8 have no padding.
-                if unsafe view.isExpired(field.span.bytes) { return field }
+                if view.isOver(unsafe view.deadline(of: field.span.bytes)) { return field }
             }
             return nil
         }
@@ -79,20 +125,17 @@ extension Shard {
     private mutating func expireFields(
         of hash: inout CollectionRef, _ next: (borrowing Shard, Entry) -> [UInt8]?
     ) -> Int {
-        guard let id = currentID(of: hash), entry(id).header.hasTrees else { return 0 }
+        guard let id = currentID(of: hash), entry(id).header.mayHaveFieldDeadlines else { return 0 }
         let (key, database) = (entry(id).keyRun.copied(), hash.database.number)
         var (count, fields) = (0, [[UInt8]]())
         let wasWriteCounted = exchange(&hash.isWriteCounted, with: true)
         defer { hash.isWriteCounted = wasWriteCounted }
         _ = change(&hash) { shard, id in
-            let entry = shard.entry(id)
-            while let field = next(shard, entry) {
+            while let field = next(shard, shard.entry(id)) {
                 if shard.removals.isKept { shard.removals.note(field: field, of: key, in: database) }
                 if shard.notifiesFields { fields.append(field) }
                 // Unsafe: the field is used within the closure.
-                _ = unsafe field.withUnsafeBytes {
-                    unsafe shard.remove(ByteRun($0), .hash, from: &entry.trees)
-                }
+                _ = unsafe field.withUnsafeBytes { unsafe shard.remove(ByteRun($0), from: &id) }
                 count += 1
             }
             return count > 0 ? .replaced : .unchanged
@@ -119,7 +162,7 @@ extension Shard {
             editFieldExpiries(of: database) { $0.remove(ranks: 0..<1, in: &$1) }
             budget -= 1
             guard var hash = collection(.hash, key, hash(key), in: index, at: now, .peek), let id = hash.id,
-                entry(id).header.hasTrees
+                entry(id).header.mayHaveFieldDeadlines
             else { continue }
             let count = expireFields(of: &hash, atMost: budget + 1)
             (removed, budget) = (removed + count, budget - count)
@@ -135,45 +178,37 @@ extension Shard {
         }
     }
 
-    /// Has a hash looked at no later than a time. False where there is no room.
-    private mutating func scheduleFields(of entry: Entry, by time: UInt64, _ database: Int) -> Bool {
-        let old = entry.trees.due
-        guard old == 0 || time < old else { return true }
+    /// Has a hash looked at no later than a time. Should not even the shard's reserve have room for that, its fields expire when it is used.
+    private mutating func scheduleFields(of entry: Entry, by time: UInt64, _ database: Int) {
+        guard entry.fieldsDue == 0 || time < entry.fieldsDue else { return }
+        let exceedsLimit = exchange(&arena.exceedsLimit, with: true)
+        defer { arena.exceedsLimit = exceedsLimit }
+        unscheduleFields(of: entry, database)
         guard editFieldExpiries(of: database, { $0.insert(Record(prefix: time, key: entry.keyRun), in: &$1) })
-        else {
-            return false
-        }
-        unscheduleFields(of: entry)
-        entry.trees.due = time
+        else { return }
+        entry.fieldsDue = time
         if servesLocalClient { noteLocal(.fields(time), of: entry, database) }
         let due = UnixMillis(rawValue: Int64(clamping: time + 1))
         workDue = min(workDue ?? due, due)
-        return true
     }
 
-    /// Has a hash looked at when its first field is due. Should there be no room for that, its fields expire when it is used.
+    /// Has a hash looked at when its first field is due.
     mutating func rescheduleFields(of entry: Entry, _ database: Int) {
-        unscheduleFields(of: entry)
-        guard entry.header.kind == .hash, let first = entry.trees.byScore.first(arena.addresses) else {
+        unscheduleFields(of: entry, database)
+        guard let first = CollectionView(entry, .hash, arena.addresses, memberHasher).firstDeadline else {
             return
         }
-        let exceedsLimit = arena.exceedsLimit
-        arena.exceedsLimit = true
-        let earliest = isBeingReceived(entry) ? UInt64(clamping: latest.rawValue) + 1000 : 0
-        _ = scheduleFields(of: entry, by: max(first.prefix, earliest), database)
-        arena.exceedsLimit = exceedsLimit
+        let earliest =
+            isBeingReceived(entry) ? UInt64(clamping: latest.rawValue) + Self.receivedHashMillis : 0
+        scheduleFields(of: entry, by: max(UInt64(first.rawValue), earliest), database)
     }
 
-    mutating func unscheduleFields(of entry: Entry) {
-        let trees = entry.trees
-        guard trees.due != 0 else { return }
-        entry.trees.due = 0
-        let database = Int(databaseOfHeap[Int(trees.home)])
-        guard databases[database].heap == Int(trees.home) else { return }
-        editFieldExpiries(of: database) {
-            _ = $0.remove(Record(prefix: trees.due, key: entry.keyRun), in: &$1)
-        }
-        if hasLocalDeadlines { forgetLocal(.fields(trees.due), of: entry, database) }
+    mutating func unscheduleFields(of entry: Entry, _ database: Int) {
+        let due = entry.fieldsDue
+        guard due != 0 else { return }
+        entry.fieldsDue = 0
+        editFieldExpiries(of: database) { _ = $0.remove(Record(prefix: due, key: entry.keyRun), in: &$1) }
+        if hasLocalDeadlines { forgetLocal(.fields(due), of: entry, database) }
     }
 
     mutating func editFieldExpiries<T>(of database: Int, _ body: (inout Shard, inout Tree) -> T) -> T {

@@ -17,10 +17,13 @@ extension Shard {
         }
         let (encoding, packBytes) = encoding(for: image)
         guard encoding == image.kind.treeEncoding else {
-            return ByteRun.withScratch(packBytes + 2) { scratch in
-                guard let value = pack(image, encoding, bytes: packBytes, into: scratch) else {
-                    return .duplicate
-                }
+            // With deadlines, a second pack follows the first.
+            let timedBytes = image.deadlines.isEmpty ? 0 : packBytes + image.deadlineBytes + 2
+            return ByteRun.withScratch(packBytes + 2 + timedBytes) { scratch in
+                guard let pack = pack(image, encoding, bytes: packBytes, into: scratch),
+                    let pack = timedBytes == 0 ? pack : add(deadlinesOf: image, to: pack)
+                else { return .duplicate }
+                let value = ByteRun(pack.base, pack.valueBytes)
                 let id = store(value, image.kind, encoding, key, hash, in: index, expiry: expiry, at: now)
                 return id == nil ? .noRoom : .stored
             }
@@ -33,7 +36,7 @@ extension Shard {
                 let value = ByteRun(scratch, MemoryLayout<Trees>.size)
                 return store(value, image.kind, encoding, key, hash, in: index, expiry: expiry, at: now)
             }
-            if let id { rescheduleFields(of: entry(id), index.number) } else { outcome = .noRoom }
+            if id == nil { outcome = .noRoom }
         }
         if outcome != .stored { for tree in trees.all { release(tree) } }
         return outcome
@@ -71,15 +74,25 @@ extension Shard {
         return moved
     }
 
+    /// `packBytes` leaves out the deadlines of a hash's fields.
     func encoding(for image: CollectionImage) -> (Encoding, packBytes: Int) {
         // With the kind a constant, each loop is compiled without the others' branches.
         switch image.kind {
         case .list: encoding(for: image, .list)
         case .set: encoding(for: image, .set)
-        case .hash: encoding(for: image, .hash)
+        case .hash: image.deadlines.isEmpty ? encoding(for: image, .hash) : encoding(forTimed: image)
         case .sortedSet: encoding(for: image, .sortedSet)
         default: (image.kind.treeEncoding, 0)
         }
+    }
+
+    private func encoding(forTimed image: CollectionImage) -> (Encoding, packBytes: Int) {
+        let (plain, bytes) = encoding(for: image, .hash)
+        let room = Pack.recordBytesMax - RecordFormat.deadlineBytes
+        let fits =
+            plain == .listpack && bytes + image.deadlineBytes <= PackingLimits.bytesMax
+            && image.forEachRecord { RecordFormat.pair.byteCount(of: $0) <= room }
+        return fits ? (.listpackex, bytes) : (.hashtable, 0)
     }
 
     @inline(__always)
@@ -92,7 +105,7 @@ extension Shard {
             || packingLimits.encoding(
                 kind, count: image.count, bytes: least, longest: 0, longestRecord: 0, areNumbers: false)
                 == .listpack
-        guard mayFit, image.deadlines.isEmpty, least <= PackingLimits.bytesMax else {
+        guard mayFit, kind == .hash || image.deadlines.isEmpty, least <= PackingLimits.bytesMax else {
             return (kind.treeEncoding, 0)
         }
         // Short texts take one byte for each length, so their sum is known.
@@ -120,7 +133,7 @@ extension Shard {
 
     /// Writes a pack of so many bytes and its count. Nil where a member comes twice.
     private func pack(_ image: CollectionImage, _ encoding: Encoding, bytes: Int, into scratch: Address)
-        -> ByteRun?
+        -> Pack?
     {
         let pack = Pack(
             base: scratch, count: image.count, dataBytes: bytes - image.count, addresses: arena.addresses)
@@ -135,11 +148,45 @@ extension Shard {
             }
         }
         guard isUnique else { return nil }
-        if image.kind == .sortedSet ? !Self.ascendsByScore(image) : encoding == .intset {
+        if image.kind == .sortedSet ? !Self.ascendsByScore(image) : image.kind == .set && encoding == .intset
+        {
             sort(pack, image.kind)
         }
         pack.writeCount()
-        return ByteRun(scratch, pack.valueBytes)
+        return pack
+    }
+
+    /// Writes the pack of a hash again behind itself, with deadlines. Nil where one has no field, or a field has two.
+    private func add(deadlinesOf image: CollectionImage, to plain: Pack) -> Pack? {
+        var (times, at) = ([UInt64](repeating: 0, count: plain.count), Pack.Position())
+        for (field, time) in image.deadlines {
+            // Unsafe: bytes of UInt8 have no padding.
+            let key = ByteRun(unsafe field.span.bytes)
+            // Most come in the order of the fields, so each search begins where the last has ended.
+            var left = plain.count
+            while !RecordFormat.pair.keyAndValue(of: plain.bytes(at: at)).key.isEqual(to: key) {
+                (at, left) = (at.index + 1 < plain.count ? plain.next(at) : Pack.Position(), left - 1)
+                if left == 0 { return nil }
+            }
+            withExtendedLifetime(field) {}
+            guard times[at.index] == 0 else { return nil }
+            times[at.index] = RecordFormat.prefix(ofDeadline: time)
+        }
+        let timed = Pack(
+            base: plain.base + plain.valueBytes, count: plain.count,
+            dataBytes: plain.dataBytes + image.deadlineBytes, addresses: plain.addresses)
+        var (run, next) = (
+            RecordRun(plain, from: Pack.Position(), limit: plain.count, reversed: false, .pair), timed.base
+        )
+        for index in times.indices {
+            var record = run.next()
+            record.prefix = times[index]
+            let length = RecordFormat.timedPair.byteCount(of: record)
+            RecordFormat.timedPair.write(record, to: next)
+            (timed.base[timed.dataBytes + index], next) = (UInt8(length), next + length)
+        }
+        timed.writeCount()
+        return timed
     }
 
     /// Writes the elements in the image's order. False where a member comes twice.
@@ -196,7 +243,7 @@ extension Shard {
         }
     }
 
-    private mutating func build(_ image: CollectionImage, in trees: inout Trees) -> LoadOutcome {
+    mutating func build(_ image: CollectionImage, in trees: inout Trees) -> LoadOutcome {
         var outcome = PutOutcome.added
         if image.count <= Self.sortedBuildCountMax {
             outcome = buildSorted(image, in: &trees)
@@ -214,7 +261,7 @@ extension Shard {
                 guard image.kind == .hash,
                     trees.main.find(memberHasher.record(key, .empty, .hashedPair), arena.addresses) != nil
                 else { return .unchanged }
-                return putScore(Record(prefix: UInt64(max(1, time.rawValue)), key: key), in: &trees)
+                return putScore(Record(prefix: RecordFormat.prefix(ofDeadline: time), key: key), in: &trees)
             }
         }
         return outcome == .added ? .stored : outcome == .noRoom ? .noRoom : .duplicate

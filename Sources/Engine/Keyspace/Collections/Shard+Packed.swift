@@ -8,12 +8,18 @@ extension Shard {
     ) -> PutOutcome? {
         var entry = Entry(id.handle, arena.addresses)
         var pack = entry.pack(arena.addresses)
-        let (format, header) = (kind.packFormat, entry.header)
+        let header = entry.header
+        var (record, format) = (record, kind.packFormat)
         var (old, new): (Pack.Position?, Pack.Position)
         switch placement {
         case .byKey: (old, new) = pack.place(record, kind, header.encoding)
         case .insert(let rank): (old, new) = (nil, pack.position(rank))
         case .replace(let rank): (old, new) = (pack.position(rank), pack.position(rank))
+        }
+        if header.isTimedPack {
+            format = .timedPair
+            // By its key, a field gets a value and keeps its deadline.
+            if case .byKey = placement, let old { record.prefix = format.prefix(of: pack.bytes(at: old)) }
         }
         if let old, kind == .set || kind == .sortedSet,
             format.prefix(of: pack.bytes(at: old)) == record.prefix
@@ -48,9 +54,31 @@ extension Shard {
         }
         format.write(record, to: pack.open(at: new, length: UInt8(length)))
         pack.writeCount()
-        entry.header.encoding = encoding
+        if kind == .set { entry.header.encoding = encoding }
         if growth < 0 { shrink(&id, to: pack.valueBytes) }
         return old == nil ? .added : .replaced
+    }
+
+    /// Gives a field of a packed hash the deadline in its record's prefix, or with 0 none. Nil as for `putPacked`.
+    mutating func putPackedDeadline(_ timed: Record, in id: inout EntryID) -> PutOutcome? {
+        if case let old = entry(id), !old.header.isTimedPack {
+            guard
+                let moved = rebuild(
+                    id, flags: old.header.flags | EntryHeader.tagged, valueLength: old.valueLength)
+            else { return .noRoom }
+            id = moved
+            entry(id).header.encoding = .listpackex
+        }
+        let pack = entry(id).pack(arena.addresses)
+        guard let position = pack.findTimed(timed.key) else { return .unchanged }
+        let old = RecordFormat.timedPair.read(pack.bytes(at: position))
+        guard old.prefix != timed.prefix else { return .unchanged }
+        // The entry may move while the record is written.
+        return ByteRun.withScratch(Pack.recordBytesMax) { value in
+            value.copy(short: old.value)
+            let record = Record(prefix: timed.prefix, key: timed.key, value: ByteRun(value, old.value.count))
+            return putPacked(record, .replace(position.index), .hash, in: &id)
+        }
     }
 
     /// Adds the elements of an image, which take so many bytes of a pack, at one end of a list.
@@ -102,13 +130,14 @@ extension Shard {
         var trees = Trees(kind, heap: arena.heap(of: id.handle))
         // A few elements are not worth sorting.
         let isWhole =
-            pack.count > 16
-            ? buildSorted(view(of: id).image(), in: &trees) == .added
+            pack.count > 16 || old.header.isTimedPack
+            ? build(view(of: id).image(), in: &trees) == .stored
             : pack.forEach(in: 0..<pack.count, reversed: false) {
                 append(kind.packFormat.read($0), kind, to: &trees) == .added
             }
-        guard isWhole, let moved = rebuild(id, flags: old.header.flags, valueLength: MemoryLayout<Trees>.size)
-        else {
+        if old.header.isTimedPack { trees.due = old.fieldsDue }
+        let flags = old.header.flags & ~EntryHeader.tagged
+        guard isWhole, let moved = rebuild(id, flags: flags, valueLength: MemoryLayout<Trees>.size) else {
             for tree in trees.all { release(tree) }
             return false
         }

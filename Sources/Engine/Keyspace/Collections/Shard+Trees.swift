@@ -152,12 +152,6 @@ extension Shard {
         }
     }
 
-    /// Before an entry with trees is freed or overwritten.
-    @inline(never) mutating func releaseTrees(of entry: Entry) {
-        unscheduleFields(of: entry)
-        release(collection: entry.trees)
-    }
-
     /// Frees an entry that no table holds any more.
     @inline(__always) mutating func freeEntry(_ handle: Handle) {
         if Entry(handle, arena.addresses).header.mayHoldReferences { releaseReferences(of: handle) }
@@ -167,7 +161,13 @@ extension Shard {
     /// Before an entry is freed or overwritten.
     @inline(never) mutating func releaseReferences(of handle: Handle) {
         let entry = Entry(handle, arena.addresses)
-        if entry.header.hasTrees { releaseTrees(of: entry) }
+        if entry.header.mayHaveFieldDeadlines {
+            let heap = entry.header.hasTrees ? Int(entry.trees.home) : arena.heap(of: handle)
+            // A database that lies aside for a snapshot has taken its schedule along.
+            let database = Int(databaseOfHeap[heap])
+            if databases[database].heap == heap { unscheduleFields(of: entry, database) }
+        }
+        if entry.header.hasTrees { release(collection: entry.trees) }
         if entry.header.hasTagList { releaseTags(of: handle) }
         if entry.header.isCompressed {
             compressed.remove(CompressedValue(entry), heap: arena.heap(of: handle))

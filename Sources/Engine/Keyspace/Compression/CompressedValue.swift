@@ -28,7 +28,7 @@ extension EntryHeader {
 
     /// One test for the usual string. The bit that all forms share stands in for `isCompressed`.
     var isShortAndPlain: Bool { word & (4 | UInt64(Self.long) << 8) == 0 }
-    /// One test for the usual entry, which has no trees, no tag list and no decoder.
+    /// One test for the usual entry, which has no trees, no tag list, no decoder and no fields with deadlines.
     var mayHoldReferences: Bool { word & (4 | 8 | UInt64(Self.tagList) << 8) != 0 }
 
     var isIdle: Bool {

@@ -33,15 +33,16 @@ import Memory
         nonmutating set { unsafe base.storeBytes(of: newValue, toByteOffset: versionOffset, as: UInt64.self) }
     }
 
-    /// The word after the version. Only that of a tagged entry can be set.
+    /// Only that of a tagged string can be set.
     var tag: ItemTag {
-        get {
-            guard header.isTagged else { return ItemTag(rawValue: 0) }
-            return unsafe ItemTag(rawValue: base.load(fromByteOffset: tagOffset, as: UInt64.self))
-        }
-        nonmutating set {
-            unsafe base.storeBytes(of: newValue.rawValue, toByteOffset: tagOffset, as: UInt64.self)
-        }
+        get { ItemTag(rawValue: header.isTagged && header.isString ? tagWord : 0) }
+        nonmutating set { tagWord = newValue.rawValue }
+    }
+
+    /// Only of a tagged entry: the word after the version.
+    var tagWord: UInt64 {
+        get { unsafe base.load(fromByteOffset: tagOffset, as: UInt64.self) }
+        nonmutating set { unsafe base.storeBytes(of: newValue, toByteOffset: tagOffset, as: UInt64.self) }
     }
 
     private var tagOffset: Int { versionOffset + (header.isVersioned ? 8 : 0) }

@@ -14,7 +14,7 @@ struct EntryHeader {
     static var versioned: UInt8 { 2 }
     static var long: UInt8 { 4 }
     static var own: UInt8 { 8 }
-    /// Has a word for an `ItemTag`.
+    /// Has a word for an `ItemTag`, or in a packed hash for `Entry.fieldsDue`.
     static var tagged: UInt8 { 16 }
     /// A Memcached client has read the value.
     static var fetched: UInt8 { 32 }

@@ -44,10 +44,12 @@ extension Shard {
             ledger.search.fruitlessLooks = 0
             return .found(victim)
         }
-        guard least == 0, ledger.mayProtect, evictableCount > 0 else { return .exhausted }
+        guard least == 0, ledger.mayProtect || holdsInternalKeys, evictableCount > 0 else {
+            return .exhausted
+        }
         // `evictableCount` includes internal keys, which are never evicted. So the search gives up after so many samples that it would
         // almost surely have drawn any other key.
-        ledger.search.fruitlessLooks += Self.unprotectedLooksMax
+        ledger.search.fruitlessLooks += ledger.mayProtect ? Self.unprotectedLooksMax : Self.clientLooksMax
         return ledger.search.fruitlessLooks < 32 * keyCount ? .unfinished : .exhausted
     }
 

@@ -30,7 +30,7 @@ extension Shard {
 
     @inline(never)
     private mutating func chooseClientVictim(at now: UnixMillis, scoring least: UInt64) -> Victim? {
-        for attempt in 0..<256 {
+        for attempt in 0..<Self.clientLooksMax {
             // Internal keys look idle, so a policy may choose them every time. Later attempts therefore draw at random.
             let victim =
                 attempt < 8
@@ -45,6 +45,7 @@ extension Shard {
     }
 
     static var roundsMax: Int { 24 }
+    static var clientLooksMax: Int { 256 }
 
     var holdsInternalKeys: Bool { reservesKeys || !transfers.receiving.isEmpty }
 

@@ -90,7 +90,7 @@
     /// What writes may have added above the limit before the next ones wait. It also bounds the results that a connection has on their
     /// way between cores, and what a reserved group owes for its own writes.
     @inlinable package var lag: Int { limit / 64 }
-    /// How far writes that were under way can take a group above its `max`. A slot that brings so much is still let in.
+    /// How far writes that were under way can exceed a limit. A slot that brings so much is still let in.
     package var usualExcess: Int { limit / 32 }
     /// Writes that cannot wait have added this much: each core now evicts its own keys to keep its size.
     @inlinable package var overrun: Int { limit / 16 }
@@ -100,8 +100,13 @@
     package var overgrowthByResults: Int { limit / 4 }
     /// Without keys to evict, such a write is refused at this excess.
     package var excessWithoutEviction: Int { limit / 8 }
-    /// Deadlines of hash fields are set on a full node, but can multiply a hash's size. Without keys to evict, they are refused at this excess.
-    package var excessByFieldDeadlines: Int { max(4 << 20, limit / 8) }
+
+    /// With more pages resident, free ones go back in long slices.
+    package var residentMax: Int { limit + limit / 16 }
+    /// A core keeps so much in unused buffers for large requests, beside the limit: at least what two values of 2 MiB need.
+    package var unusedBuffers: Int { max(limit / 16 / cores, min(limit / 12, 5 << 20)) }
+    /// Clients' buffers beyond this are cut to what their requests need.
+    package var scarceBuffers: Int { limit / cores / 8 }
 
     // MARK: A shard's address space
 

@@ -13,10 +13,8 @@ struct Absences {
         let database: Int
     }
 
-    /// By hash and database.
+    /// By hash and database. Bound: the keys that open connections watch.
     private var watched = FlatMap<UInt64, Watched>()
-    /// Beyond this all are forgotten, and all who watch are told of a change.
-    private static let countMax = 1 << 16
     /// A state with this bit is that of a key that is not there.
     static let mark: UInt64 = 1 << 63
 
@@ -27,7 +25,6 @@ struct Absences {
     /// - Parameter version: a new one.
     /// - Returns: its state: another one once it has been there.
     mutating func watch(_ hash: KeyHash, _ database: Int, version: UInt64) -> UInt64 {
-        if watched.count >= Self.countMax { watched = FlatMap() }
         isEmpty = false
         let state = Self.mark | version
         let name = Self.name(hash, database)

@@ -32,6 +32,9 @@ package struct KeyEventClasses: OptionSet, Sendable {
     package static var fieldChannels: Self { Self(rawValue: 0b1111 << 15) }
     package static var channels: Self { fieldChannels.union([.byKey, .byEvent]) }
 
+    /// Whether commands that write cause some of these events.
+    package var hasWrites: Bool { !isSubset(of: Self.channels.union(.expired).union(.evicted).union(.miss)) }
+
     /// From the directive's letters. Empty unless they name a kind of channel.
     package init(letters: String) {
         let meanings: [Character: Self] = [

@@ -22,6 +22,12 @@ extension Shard {
                         faults.append("database \(index): a flush would miss the trees of a key")
                     }
                 }
+                if entry.header.mayHaveFieldDeadlines, entry.fieldsDue != 0 {
+                    let due = Record(prefix: entry.fieldsDue, key: entry.keyRun)
+                    if database.fieldExpiries.find(due, addresses) == nil {
+                        faults.append("database \(index): nothing looks after the fields of a hash")
+                    }
+                }
                 if entry.header.isExpiring { sum += Int128(entry.expiry.rawValue) }
             }
             check(database.fieldExpiries, &census)

@@ -97,14 +97,19 @@ extension Shard {
         return arena.giveBack(atMost: 1024, keeping: keep) > 0
     }
 
+    /// A long slice of what `limitSpare` asks for.
+    package mutating func giveBackSpare() { arena.giveBack(atMost: 8192, keeping: spareBytesMax >> 12) }
+
     /// Keeps at most so many bytes of free memory for reuse, and has at most `ahead` bytes ready that were never used.
     public mutating func limitSpare(to byteCount: Int, ahead: Int) {
         spareBytesMax = max(0, byteCount)
         arena.prepare(atMost: ahead)
     }
 
-    /// Has at most so many bytes ready that were never used, until the next call of this or of `limitSpare`.
-    package mutating func limitPagesAhead(to byteCount: Int) { arena.prepare(atMost: byteCount) }
+    /// Lowers the bytes that are ready and were never used, until the next call of `limitSpare`.
+    package mutating func limitPagesAhead(to byteCount: Int) {
+        arena.prepare(atMost: min(byteCount, arena.preparedBytesMax))
+    }
 
     /// Gives back memory that was made ready for a growth that has ended. For once a second.
     public mutating func giveBackUnused() {

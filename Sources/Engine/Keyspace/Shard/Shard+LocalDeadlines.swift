@@ -70,7 +70,7 @@ extension Shard {
             return 0
         }
         guard var hash = collection(.hash, key, keyHash, in: index, at: now, .peek), let id = hash.id,
-            entry(id).header.hasTrees
+            entry(id).header.mayHaveFieldDeadlines
         else { return 0 }
         let count = expireFields(of: &hash, atMost: countMax)
         if let id = currentID(of: hash) { rescheduleFields(of: entry(id), database) }

@@ -55,16 +55,15 @@ extension Shard {
         databases[origin].table.remove(left, arena.addresses)
         keyCount -= 1
         let expiry = isExpiring ? old.expiry : nil
-        if hasTrees { unscheduleFields(of: old) }
+        let mayHaveDeadlines = old.header.mayHaveFieldDeadlines
+        if mayHaveDeadlines { unscheduleFields(of: old, origin) }
         if old.header.isCompressed {
             compressed.move(
                 CompressedValue(old), fromHeap: databases[origin].heap, toHeap: databases[database].heap)
         }
         Entry(block, arena.addresses).become(old, named: key)
-        if hasTrees {
-            noteMove(of: Entry(block, arena.addresses), from: oldHash, to: hash, in: database)
-            rescheduleFields(of: Entry(block, arena.addresses), database)
-        }
+        if hasTrees { noteMove(of: Entry(block, arena.addresses), from: oldHash, to: hash, in: database) }
+        if mayHaveDeadlines { rescheduleFields(of: Entry(block, arena.addresses), database) }
         let moved = Table.replace(place, with: block, arena.addresses)
         if ledger.isOn { bookArrival(entry(moved), hash, in: database, expiry: expiry) }
         if let expiry { schedule(moved, expiry, database) }
@@ -122,13 +121,13 @@ extension Entry {
     fileprivate func become(_ old: Entry, named key: RawSpan) {
         let (header, value, flags) = (old.header, old.valueRange, old.flags(named: key))
         let offset = EntryHeader.valueOffset(flags: flags, keyLength: key.byteCount, valueLength: value.count)
-        let oldTag = old.tag
+        let oldTag = header.isTagged ? old.tagWord : 0
         let records = header.hasTagList ? old.tagRecords : nil
         unsafe take(value, of: old, to: offset)
         let renamed = header.with(flags: flags, keyLength: key.byteCount, valueLength: value.count)
         write(renamed, keyLength: key.byteCount, valueLength: value.count)
         unsafe fill(key, at: renamed.keyOffset)
-        if renamed.isTagged { tag = oldTag }
+        if renamed.isTagged { tagWord = oldTag }
         if let records { tagRecords = records }
     }
 

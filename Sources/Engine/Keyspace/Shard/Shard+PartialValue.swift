@@ -57,7 +57,7 @@ extension Shard {
             outcome = unsafe field.withUnsafeBytes { bytes in
                 let key = unsafe ByteRun(bytes)
                 if holds(key, trees.main) { matched += 1 }
-                return putScore(Record(prefix: UInt64(max(1, time.rawValue)), key: key), in: &trees)
+                return putScore(Record(prefix: RecordFormat.prefix(ofDeadline: time), key: key), in: &trees)
             }
         }
         arena.exceedsLimit = isReplaying
@@ -193,9 +193,8 @@ extension Shard {
                 let bytes = ByteRun(scratch, MemoryLayout<Trees>.size)
                 return store(bytes, kind, kind.treeEncoding, key, hash, in: index, expiry: change, at: now)
             }
-            guard let id else { return .noRoom }
+            guard id != nil else { return .noRoom }
             end(&value)
-            rescheduleFields(of: entry(id), index.number)
             return .stored
         }
     }

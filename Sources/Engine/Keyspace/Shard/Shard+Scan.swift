@@ -54,18 +54,45 @@ extension Shard {
         return min(Double(expiringCount(in: index)), Double(count(in: index) * found) / Double(samples))
     }
 
-    /// Some entry whose time is not over, chosen by `random`, each about equally likely. After a hundred expired ones
-    /// in a row it gives up.
-    public mutating func randomEntry(in index: DatabaseIndex, at now: UnixMillis, random: UInt64) -> EntryID?
+    package enum Draw {
+        case found(EntryID)
+        case nothing
+        /// It has removed expired keys, and met no other.
+        case unfinished
+    }
+
+    /// Some entry that is listed, chosen by `random`, each about equally likely. As in Redis, it can be an expired one where those
+    /// must stay and all keys have a TTL.
+    /// - Parameter mayPause: it may end after a slice of work that has brought it nearer to an answer.
+    package mutating func draw(in index: DatabaseIndex, at now: UnixMillis, random: UInt64, mayPause: Bool)
+        -> Draw
     {
-        let database = index.number
+        let (database, before) = (index.number, count(in: index))
         var random = random
-        for _ in 0..<100 {
-            guard let id = databases[database].table.randomEntry(random, arena.addresses) else { return nil }
-            if isListed(id, at: now) { return id }
+        func advance() { random = (random &+ 0x9E37_79B9_7F4A_7C15) &* 0xD6E8_FEB8_6659_FD93 }
+        for attempt in 0..<256 {
+            guard let id = databases[database].table.randomEntry(random, arena.addresses) else {
+                return .nothing
+            }
+            if isListed(id, at: now) { return .found(id) }
+            if keepsExpired, attempt >= 100, expiringCount(in: index) == before, isListed(key(of: id)) {
+                return .found(id)
+            }
             if !keepsExpired, isExpired(id, at: now) { expire(id, database) }
-            random = (random &+ 0x9E37_79B9_7F4A_7C15) &* 0xD6E8_FEB8_6659_FD93
+            advance()
         }
-        return nil
+        if mayPause, count(in: index) < before { return .unfinished }
+        // Listed keys are rare. The n-th replaces the choice with a chance of one in n.
+        var (cursor, ids, seen, choice) = (UInt64(0), [EntryID](), UInt64(0), Draw.nothing)
+        repeat {
+            ids.removeAll(keepingCapacity: true)
+            cursor = scan(in: index, from: cursor, into: &ids)
+            for id in ids where isListed(id, at: now) {
+                advance()
+                seen += 1
+                if random.multipliedFullWidth(by: seen).high == 0 { choice = .found(id) }
+            }
+        } while cursor != 0 && seen < 16
+        return choice
     }
 }

@@ -285,7 +285,7 @@ extension Shard {
         let (version, expiry) = (
             oldHeader.isVersioned ? old.version : 0, oldHeader.isExpiring ? old.expiry : latest
         )
-        let tag = old.tag
+        let tag = oldHeader.isTagged ? old.tagWord : 0
         let records = oldHeader.hasTagList ? old.tagRecords : nil
         let kept = oldValue.lowerBound..<oldValue.lowerBound + min(oldValue.count, valueLength)
         let key = oldHeader.keyOffset..<oldHeader.keyOffset + keyLength
@@ -301,7 +301,7 @@ extension Shard {
         entry.write(header, keyLength: keyLength, valueLength: valueLength)
         if header.isExpiring && oldHeader.isExpiring { entry.expiry = expiry }
         if header.isVersioned && oldHeader.isVersioned { entry.version = version }
-        if header.isTagged { entry.tag = tag }
+        if header.isTagged { entry.tagWord = tag }
         if let records { entry.tagRecords = records }
         if block == id.handle { return id }
         freeUnlessPinned(id.handle)

@@ -104,6 +104,6 @@ extension Shard {
         putAside(replaced, -1)
         let old = Entry(replaced.entry, arena.addresses)
         if old.header.isExpiring { schedule(restored, old.expiry, database) }
-        if old.header.hasTrees { rescheduleFields(of: old, database) }
+        if old.header.mayHaveFieldDeadlines { rescheduleFields(of: old, database) }
     }
 }

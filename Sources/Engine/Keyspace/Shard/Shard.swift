@@ -57,8 +57,6 @@ import Memory
     public var isReplaying = false {
         didSet { arena.exceedsLimit = isReplaying }
     }
-    /// The node is far above `maxmemory`, and has nothing to evict. See `Thresholds.excessByFieldDeadlines`.
-    package var refusesFieldDeadlines = false
     /// Header flags of new entries: `own` while values are not shared (`sharesNumbers`), `tagged` during a store with a tag.
     var newFlags: UInt8 = 0
     /// What has expired stays where it lies, though nobody finds it: while clients are paused nothing changes.

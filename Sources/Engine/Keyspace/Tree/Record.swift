@@ -18,6 +18,8 @@
     case pair
     /// The same, sorted by key.
     case map
+    /// `255 | deadline (6) | key length | key | value`, or without a deadline the same as `pair`: no key in a pack has 255 bytes.
+    case timedPair
     /// `n | the prefix's first n bytes | key`: packed sorted sets. The bytes left out are zeros.
     case shortScored
     /// `prefix (8) | key`. With a long key it has the layout of `hashedScore`, so that the two can be one block.
@@ -32,6 +34,20 @@
     /// A longer key of a `scored` or `hashedScore` record lies in a block of its own, which is smaller than a second copy.
     @inlinable @inline(__always) static var shortKeyBytesMax: Int { 36 }
 
+    /// What a deadline adds to a `timedPair`, and the latest one.
+    @inlinable @inline(__always) static var deadlineBytes: Int { 7 }
+    @inlinable @inline(__always) static var deadlineMax: UInt64 { 1 << 48 - 1 }
+
+    /// Never 0, which stands for no deadline.
+    static func prefix(ofDeadline time: UnixMillis) -> UInt64 {
+        min(UInt64(max(1, time.rawValue)), deadlineMax)
+    }
+
+    /// Where the key's length begins in a `timedPair`.
+    @inlinable @inline(__always) static func lengthOffset(inTimed bytes: ByteRun) -> Int {
+        bytes.start[0] == 255 ? deadlineBytes : 0
+    }
+
     /// A longer record lies in a block of its own.
     @inline(__always) var insideBytesMax: Int {
         self == .scored || self == .hashedScore ? headBytes(0) &+ Self.shortKeyBytesMax : Pack.recordBytesMax
@@ -44,7 +60,7 @@
 
     @inlinable @inline(__always) var hasValue: Bool {
         switch self {
-        case .pair, .map, .hashedPair: true
+        case .pair, .map, .timedPair, .hashedPair: true
         default: false
         }
     }
@@ -52,6 +68,7 @@
     @inlinable @inline(__always) func headBytes(_ prefix: UInt64) -> Int {
         switch self {
         case .plain, .pair, .map: 0
+        case .timedPair: prefix == 0 ? 0 : Self.deadlineBytes
         case .shortScored: 9 &- prefix.trailingZeroBitCount >> 3
         case .scored: 8
         case .hashed, .hashedPair: 4
@@ -74,6 +91,7 @@
         var at = headBytes(record.prefix)
         switch self {
         case .plain, .pair, .map: break
+        case .timedPair: if at > 0 { address.store((record.prefix << 8 | 255).littleEndian) }
         case .shortScored where at &+ record.key.count > 8:
             // The key overwrites the bytes that are too many.
             address[0] = UInt8(truncatingIfNeeded: at &- 1)
@@ -109,6 +127,9 @@
         switch self {
         case .plain, .pair: 0
         case .map: keyAndValue(of: bytes).key.leadingWord
+        case .timedPair:
+            Self.lengthOffset(inTimed: bytes) == 0
+                ? 0 : bytes.start.load(UInt64.self).littleEndian >> 8 & Self.deadlineMax
         case .shortScored where bytes.count > 8:
             bytes.start.load(UInt64.self, at: 1).bigEndian & ~(UInt64.max >> (8 &* UInt64(bytes.start[0])))
         case .shortScored: ByteRun(bytes.start + 1, Int(bytes.start[0])).leadingWord
@@ -119,14 +140,16 @@
 
     /// The record without its prefix.
     @inlinable @inline(__always) func keyAndValue(of bytes: ByteRun) -> Record {
+        var (at, length, shift) = (0, 0, 0)
         switch self {
         case .plain, .hashed: return Record(key: bytes.dropping(headBytes(0)))
         case .shortScored: return Record(key: bytes.dropping(1 &+ Int(bytes.start[0])))
         case .scored: return Record(key: bytes.dropping(8 &+ Self.scoreOffset(in: bytes)))
         case .hashedScore: return Record(key: bytes.dropping(12), value: ByteRun(bytes.start + 4, 8))
-        case .pair, .map, .hashedPair: break
+        case .pair, .map: break
+        case .hashedPair: at = 4
+        case .timedPair: at = Self.lengthOffset(inTimed: bytes)
         }
-        var (at, length, shift) = (headBytes(0), 0, 0)
         while true {
             let byte = Int(bytes.start[at])
             at &+= 1
@@ -140,7 +163,10 @@
     /// Where the key begins in a record of a small collection; nil unless it has so many bytes.
     @inline(__always) func keyStart(inShort bytes: ByteRun, ifKeyHas length: Int) -> Int? {
         // Below 256, the first byte of a length equals the length, also where a second one follows.
-        if self == .pair { return Int(bytes.start[0]) == length ? 1 &+ length >> 7 : nil }
+        if self == .pair || self == .timedPair {
+            let at = self == .pair ? 0 : Self.lengthOffset(inTimed: bytes)
+            return Int(bytes.start[at]) == length ? at &+ 1 &+ length >> 7 : nil
+        }
         let start = self == .shortScored ? 1 &+ Int(bytes.start[0]) : 0
         return bytes.count &- start == length ? start : nil
     }

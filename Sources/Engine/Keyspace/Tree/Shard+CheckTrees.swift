@@ -22,6 +22,9 @@ extension Shard {
             if pack.size(from: 0, to: pack.count) != pack.dataBytes {
                 census.faults.append("a pack's lengths are off")
             }
+            if entry.header.isTimedPack != entry.header.isTagged {
+                census.faults.append("a pack has deadlines or the word for their time, but not both")
+            }
             return
         }
         let trees = entry.trees

@@ -168,6 +168,8 @@ extension Arena {
         return end - start
     }
 
+    package var preparedBytesMax: Int { feeder.leadMax }
+
     /// Has at most so many bytes of huge pages ready ahead of what is used.
     public mutating func prepare(atMost byteCount: Int) { feeder.leadMax = max(0, byteCount) }
 

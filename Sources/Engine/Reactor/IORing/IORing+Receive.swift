@@ -97,7 +97,7 @@ extension IORing {
     ) {
         let buffer = BufferID(rawValue: UInt16(truncatingIfNeeded: flags &>> UInt32(IORING_CQE_BUFFER_SHIFT)))
         let carriesBuffer = flags & IORING_CQE_F_BUFFER != 0
-        if carriesBuffer { buffers.take() }
+        if carriesBuffer { buffers.take(holding: Int(result)) }
         guard sockets.holds(slot: slot, generation: generation) else {
             counters.staleCompletions &+= 1
             if carriesBuffer { buffers.giveBack(buffer) }

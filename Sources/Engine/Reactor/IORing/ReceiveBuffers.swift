@@ -31,6 +31,8 @@ struct ReceiveBuffers: ~Copyable {
     private(set) var allotment: Int
     /// The fewest that it has had since the last `trim`.
     private var publishedMin: Int
+    /// Above 0 if the buffers that were taken since the last `trim` were three quarters full on average.
+    private var bulk = 0
     /// The others, warm ones last; `coldCount` of them, at the bottom, have no memory behind them.
     private var spare = UniqueArray<UInt16>()
     private(set) var coldCount = 0
@@ -112,7 +114,8 @@ struct ReceiveBuffers: ~Copyable {
 
     /// A completion carried a buffer: it is the loop's until `giveBack`.
     @inline(__always)
-    mutating func take() {
+    mutating func take(holding bytes: Int = 0) {
+        bulk &+= 4 &* bytes &- 3 &* size
         onLoan &+= 1
         published &-= 1
         publishedMin = min(publishedMin, published)
@@ -149,8 +152,10 @@ struct ReceiveBuffers: ~Copyable {
         return unsafe UnsafeMutableRawBufferPointer(start: memory + Int(buffer.rawValue) &* size, count: size)
     }
 
-    /// A socket has found no buffer: the kernel gets more, as far as there are any.
+    /// A socket has found no buffer: the kernel gets more, as far as there are any. Large requests would fill any number and gain
+    /// nothing, so their bytes wait in the sockets.
     mutating func grow() {
+        guard bulk <= 0 || allotment < 2 * allotmentMin else { return }
         allotment = min(count, allotment + max(1, allotment / 8))
         while published < allotment, !spare.isEmpty {
             publish(Int(spare.removeLast()))
@@ -165,7 +170,7 @@ struct ReceiveBuffers: ~Copyable {
     mutating func trim() {
         let taken = allotment - publishedMin
         allotment = max(allotmentMin, min(allotment, 2 * taken))
-        publishedMin = min(published, allotment)
+        (publishedMin, bulk) = (min(published, allotment), 0)
         let end = min(restedCount, coldCount + Self.cooledMax)
         if size % Int(getpagesize()) == 0 {
             while coldCount < end {

@@ -15,6 +15,9 @@ extension IORing {
         return 0
     }
 
+    /// Nil unless the peer has shown a certificate that was verified.
+    public func peerNames(of socket: SocketID) -> CertificateNames? { secure?[socket]?.channel.peerNames }
+
     /// Makes the state on first use. Nil, with errno set, if there are no descriptors for it.
     mutating func secureSockets() -> SecureSockets? {
         if let secure { return secure }

@@ -12,6 +12,9 @@ package protocol SecureChannel: AnyObject {
     /// On a server, before a step: whether the client needs more of the handshake before it can send requests.
     var owesHandshake: Bool { get }
 
+    /// Nil unless the peer has shown a certificate that was verified.
+    var peerNames: CertificateNames? { get }
+
     /// Decrypts into the front of `buffer`.
     func read(into buffer: UnsafeMutableRawBufferPointer) -> (count: Int, rest: ChannelInput)
 
@@ -30,6 +33,17 @@ package protocol SecureChannel: AnyObject {
 
 extension SecureChannel {
     package var owesHandshake: Bool { false }
+    package var peerNames: CertificateNames? { nil }
+}
+
+/// What a certificate calls its holder. The names are whole, even if they contain a zero byte.
+public struct CertificateNames {
+    /// The subject's first common name, in UTF-8.
+    package let commonName: [UInt8]?
+    /// The URIs among the subject's alternative names.
+    package let uris: [[UInt8]]
+
+    package init(commonName: [UInt8]?, uris: [[UInt8]]) { (self.commonName, self.uris) = (commonName, uris) }
 }
 
 package enum HandshakeStep: Equatable, Sendable {

@@ -21,15 +21,15 @@ package enum ReplyFraming: UInt8, Sendable {
 public struct ReplyWriter: ~Copyable {
     /// What has been written.
     public var buffer: ByteBuffer
-    /// The dialect to write in.
-    public var version: RESPVersion
-    /// An offer to the next command. One that takes it up sets it back to `resp`.
-    @usableFromInline package var framing = ReplyFraming.resp
     /// Strings, large numbers and `raw` bytes that would grow `buffer` beyond this many bytes are left out, and so are all later
     /// ones. Whoever sets a limit must check `isOverLimit` and discard the incomplete reply.
     @usableFromInline package var limit = Int.max
     /// What a command that cannot answer yet has left in place of a reply. Whoever allows that takes it out after the command.
     @usableFromInline package var deferral: AnyObject?
+    /// The dialect to write in.
+    public var version: RESPVersion
+    /// An offer to the next command. One that takes it up sets it back to `resp`.
+    @usableFromInline package var framing = ReplyFraming.resp
 
     /// Whether something was left out since `limit` was set.
     @inlinable package var isOverLimit: Bool { limit < 0 }

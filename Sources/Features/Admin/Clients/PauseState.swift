@@ -19,6 +19,9 @@ package struct PauseState {
     /// The node stops: behind its last snapshot there are no writes, whatever clients say.
     package var isForGood = false { didSet { update() } }
 
+    /// The node has become a primary with an overdue `flush_all`: all commands wait for that.
+    package var isForFlush = false { didSet { update() } }
+
     /// A transaction changes the node, and all other clients wait. If the data was frozen before, it stays so until the whole change
     /// is in force: a key that expired between CLIENT UNPAUSE and REPLICAOF would cost a full sync.
     package var isForTransaction = false {
@@ -34,7 +37,7 @@ package struct PauseState {
 
     private mutating func update() {
         isTimed = isRequested || isForFailover || outlastsTransaction
-        isActive = isTimed || isCongested || isForGood
+        isActive = isTimed || isCongested || isForGood || isForFlush
     }
 
     package init() {}
@@ -55,12 +58,12 @@ package struct PauseState {
 
     /// Whether a command has to wait.
     package func holds(_ flags: CommandFlags) -> Bool {
-        flags.contains(.write) ? isActive : isRequested && extent == .everything
+        flags.contains(.write) ? isActive : isForFlush || isRequested && extent == .everything
     }
 
     /// Milliseconds until it ends, or until it is looked at again.
     package func remaining(at now: UnixMillis) -> UInt64 {
-        isCongested || isForGood || isForFailover || isForTransaction
+        isCongested || isForGood || isForFailover || isForTransaction || isForFlush
             ? 1 : UInt64(max(0, until.rawValue - now.rawValue))
     }
 }

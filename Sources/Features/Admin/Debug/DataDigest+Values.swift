@@ -24,7 +24,7 @@ extension DataDigest {
                 var pair = DataDigest()
                 pair.mix(element.key.copied())
                 pair.mix(value.bytes.copied())
-                if view.deadline(of: element.key) != nil { pair.add(Array("!!hexpire!!".utf8)) }
+                if view.deadline(of: element) != nil { pair.add(Array("!!hexpire!!".utf8)) }
                 add(pair.bytes)
             }
         }

@@ -66,6 +66,7 @@ extension InfoText {
         field("acl_access_denied_cmd", report.facts.denials[.command] ?? 0)
         field("acl_access_denied_key", report.facts.denials[.key] ?? 0)
         field("acl_access_denied_channel", report.facts.denials[.channel] ?? 0)
+        field("acl_access_denied_tls_cert", report.facts.denials[.certificate] ?? 0)
         field("acl_access_denied_db", report.facts.denials[.database] ?? 0)
     }
 

@@ -20,7 +20,7 @@ package struct LargeCommand: Sendable {
         sizes = [(CommandLogKind.largeRequest, traffic.requestBytes), (.largeReply, traffic.replyBytes)]
             .filter { $1 >= settings.log($0).bytesMin }.map { ($0, $1, settings.log($0).entriesMax) }
         guard !sizes.isEmpty else { return nil }
-        request = SlowRequest(traffic.command, arguments)
+        request = SlowRequest(traffic.command, arguments, within: settings.entryLimits)
     }
 }
 

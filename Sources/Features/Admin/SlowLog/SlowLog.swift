@@ -1,3 +1,4 @@
+import Configuration
 import Wire
 
 /// A command that took too long, or was too large.
@@ -18,14 +19,10 @@ struct SlowLogEntry: Sendable {
 
 /// The latest slow commands of one core's clients, oldest first. Lives on one core; SLOWLOG GET merges the cores'.
 ///
-/// Bound: `slowlog-max-len` entries a core, of 32 arguments of some 128 bytes.
+/// Bound: `slowlog-max-len` entries a core, each within `TrafficSettings.EntryLimits`.
 struct SlowLog {
     private(set) var entries: [SlowLogEntry] = []
 
-    /// Arguments of an entry, the one that says how many are missing included.
-    static let argumentsMax = 32
-    /// Bytes of an argument, not counting the note that says how many are missing.
-    static let argumentBytesMax = 128
     /// Bytes of a client's name.
     static let nameBytesMax = 1024
 
@@ -47,11 +44,15 @@ struct SlowLog {
     }
 
     /// A request as the log keeps it: long arguments and long lists cut, secrets left out.
-    static func trimmed(_ arguments: Arguments, secrets: Secrets) -> [[UInt8]] {
-        let kept = arguments.count > argumentsMax ? argumentsMax - 1 : arguments.count
+    static func trimmed(_ arguments: Arguments, secrets: Secrets, to limits: TrafficSettings.EntryLimits)
+        -> [[UInt8]]
+    {
+        let kept = arguments.count > limits.argumentsMax ? limits.argumentsMax - 1 : arguments.count
         var texts: [[UInt8]] = []
         for index in 0..<kept {
-            texts.append(secrets.contains(index) ? Array("(redacted)".utf8) : trimmed(arguments[index]))
+            texts.append(
+                secrets.contains(index)
+                    ? Array("(redacted)".utf8) : trimmed(arguments[index], to: limits.argumentBytesMax))
         }
         if kept < arguments.count {
             texts.append(Array("... (\(arguments.count - kept) more arguments)".utf8))
@@ -59,7 +60,7 @@ struct SlowLog {
         return texts
     }
 
-    private static func trimmed(_ argument: RawSpan) -> [UInt8] {
+    private static func trimmed(_ argument: RawSpan, to argumentBytesMax: Int) -> [UInt8] {
         guard argument.byteCount > argumentBytesMax else { return argument.copied() }
         let rest = argument.byteCount - argumentBytesMax
         return argument.extracting(0..<argumentBytesMax).copied() + Array("... (\(rest) more bytes)".utf8)

@@ -79,8 +79,8 @@ package enum SlowLogCommand: Sendable {
 package struct SlowRequest: Sendable {
     let words: [[UInt8]]
 
-    package init(_ command: CommandID, _ arguments: Arguments) {
-        var words = SlowLog.trimmed(arguments, secrets: Secrets(of: command, arguments))
+    package init(_ command: CommandID, _ arguments: Arguments, within limits: TrafficSettings.EntryLimits) {
+        var words = SlowLog.trimmed(arguments, secrets: Secrets(of: command, arguments), to: limits)
         if [.mcread, .mcalter, .mcstore].contains(command), arguments.isNamedByVerb {
             words[0] = Array(
                 CommandTable.spec(of: arguments.storesItem ? .mcstore : command).name.uppercased().utf8)

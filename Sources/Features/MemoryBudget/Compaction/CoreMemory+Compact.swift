@@ -72,19 +72,28 @@ extension CoreMemory {
         compaction.committedBytesOfOthers + shard.committedBytes
     }
 
-    /// Keeps the pages that are ready for use within what `maxmemory` leaves, and few under `activedefrag`: free and preallocated
-    /// pages are resident too. Called once a millisecond.
+    /// Free and preallocated pages are resident too. So they stay within what `maxmemory` or the container leaves, in proportion to
+    /// the data, and few under `activedefrag`. Called once a millisecond.
     package mutating func limitSpareMemory(of shard: inout Shard) {
         let limit = settings.residentLimit
         guard limit > 0 else {
-            guard settings.compaction.isActive else { return }
-            let spare = max(1 << 20, shard.usedBytes / 64)
-            return shard.limitSpare(to: spare, ahead: CompactionWork.bytesAhead)
+            let (container, used) = (Thresholds(node.containerBytes, cores: coreCount), shard.usedBytes)
+            let left = max(0, container.bytes(atPercent: 75) / coreCount - shard.committedBytes)
+            let ahead = min(max(2 * CompactionWork.bytesAhead / coreCount, used / 4), left / 4)
+            guard settings.compaction.isActive else {
+                return shard.limitSpare(to: container.spare, ahead: ahead)
+            }
+            return shard.limitSpare(
+                to: min(container.spare, max(1 << 20, used / 64)),
+                ahead: min(ahead, CompactionWork.bytesAhead))
         }
         compaction.committedBytesOfOthers = whole.others.committed
         let left = max(0, limit - committedBytesOfAll(with: shard)) / coreCount
         // Only a part of it, because clients' buffers have a claim to the same room and cannot use these pages.
         shard.limitSpare(to: Thresholds(limit, cores: coreCount).spare, ahead: left / 4)
+        // A turn of large writes can free far more than a usual slice gives back.
+        let resident = committedBytesOfAll(with: shard) + clientBytes * coreCount
+        if resident > Thresholds(limit).residentMax { shard.giveBackSpare() }
     }
 
     // MARK: Log lines about a long pass

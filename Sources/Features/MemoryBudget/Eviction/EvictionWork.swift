@@ -35,8 +35,6 @@ struct EvictionWork {
     var stall: (paid: Int, since: Instant)?
     /// When a write last found no room under the present limit and policy.
     var lackedRoomAt: Instant?
-    /// The previous value of `lackedRoomAt`. It is restored if eviction in the write's key group then makes room.
-    var lackedRoomBefore: Instant?
 
     /// Since when this core has seen the node above the limit, and the total length of earlier such periods.
     var exceededSince: Instant?

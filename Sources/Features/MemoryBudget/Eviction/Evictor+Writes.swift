@@ -37,9 +37,11 @@ extension Evictor {
         let relief = Relief(
             hasVictims: !write.keepsKeys && hasKeysToEvict(with: shard),
             isUnderWay: write.hasExpiredKeys || write.isCompressing)
-        var strain: Strain = pressure.used + write.bytesToFit > pressure.limit ? .above : .below
-        // Nothing is evicted for a write that would not go even then.
-        if strain == .above, WriteVerdict(for: write.kind, at: strain, under: policy, with: relief) == .go {
+        var strain: Strain = pressure.isOver ? .above : .below
+        // Nothing is evicted unless that is what lets a write of its kind go.
+        if strain == .above,
+            WriteVerdict(for: PendingWrite(write.kind), at: strain, under: policy, with: relief) == .go
+        {
             if write.kind.mayWait {
                 strain = makeRoom(for: write, mark: &mark, on: &shard, locks: locks, at: moment)
             } else if !relief.hasVictims {
@@ -48,11 +50,8 @@ extension Evictor {
                 strain = keepSize(for: write.kind, on: &shard, locks: locks, at: moment.now)
             }
         }
-        let verdict = WriteVerdict(for: write.kind, at: strain, under: policy, with: relief)
-        if verdict == .refuse, pressure.isOver {
-            (work.lackedRoomBefore, work.lackedRoomAt) = (work.lackedRoomAt, moment.instant)
-        }
-        return verdict
+        let isNear = pressure.excess <= thresholds.usualExcess
+        return WriteVerdict(for: write, at: strain, isNear: isNear, under: policy, with: relief)
     }
 
     // MARK: Before dispatch

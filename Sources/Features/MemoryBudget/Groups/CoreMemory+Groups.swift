@@ -211,21 +211,19 @@ extension CoreMemory {
 
     /// The node is above `maxmemory`, and all keys that could go are reserved. Then a group pays for its own write, and not for the
     /// excess, which others may have caused. Only a small one, as rounding leaves it, is worked off too.
-    /// - Parameter kind: `asSent`, unless the write can store far more than the `bytes` that it pays for.
-    package mutating func evictOwnKeys(
-        of group: Int, for bytes: Int, kind: WriteKind, on shard: inout Shard, at moment: Moment
-    ) -> WriteVerdict {
+    mutating func evictOwnKeys(for write: PendingWrite, on shard: inout Shard, at moment: Moment)
+        -> WriteVerdict
+    {
+        guard let (group, kind) = write.payer else { return .refuse }
         let relief = Relief(hasVictims: hasKeysToEvict(in: .group(group), with: shard))
         let strain = whole.strainWithoutEviction(on: shard)
-        guard WriteVerdict(for: kind, at: strain, under: settings.policy, with: relief) == .go else {
-            return .refuse
-        }
-        whole.work.lackedRoomAt = whole.work.lackedRoomBefore
+        let verdict = WriteVerdict(for: PendingWrite(kind), at: strain, under: settings.policy, with: relief)
+        guard verdict == .go else { return verdict }
         let (excess, near) = (whole.pressure(of: shard).excess, whole.thresholds.lag)
-        let wanted = bytes + (excess <= near ? min(excess, bytes) : 0)
+        let wanted = write.bytes + (excess <= near ? min(excess, write.bytes) : 0)
         let isDealt = withEvictor(of: .group(group)) {
             $0.demand(wanted, unlessOwing: near, on: &shard, at: moment)
         }
-        return isDealt == true ? .go : .wait
+        return isDealt == true || !write.kind.mayWait ? .go : .wait
     }
 }

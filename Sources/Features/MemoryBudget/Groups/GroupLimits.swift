@@ -16,7 +16,7 @@ package struct GroupLimits {
     /// This core is one of `SharedGroupLimits.countedCores`.
     var isCountedHere = false
 
-    var rules: [KeyGroupRule] = [] {
+    package internal(set) var rules: [KeyGroupRule] = [] {
         didSet { alone = rules.indices.map { [$0] } }
     }
     /// By group: a list of that group alone, so that a write of one key allocates none.
@@ -79,21 +79,5 @@ package struct GroupLimits {
             bytes += min(rules[group].reservedBytes, shard.nodeBytes(ofGroup: group))
         }
         return bytes
-    }
-
-    /// No further above it than the writes that were under way can have taken it.
-    package func isNearItsMax(_ group: Int, on shard: borrowing Shard) -> Bool {
-        shard.nodeBytes(ofGroup: group) - rules[group].maxBytes
-            <= Thresholds(rules[group].maxBytes).usualExcess
-    }
-
-    package func refusalOfFull(_ group: Int) -> String {
-        "OOM command not allowed when key group '\(rules[group].name)' uses more than its 'max'."
-    }
-
-    /// Nil if a value of so many bytes can stay in the key's group.
-    package func refusal(ofValue bytes: Int, key: RawSpan, on shard: borrowing Shard) -> String? {
-        guard shard.isOversized(bytes, key: key) else { return nil }
-        return "OOM the value is larger than the 'max' of key group '\(rules[shard.keyGroup(of: key)].name)'."
     }
 }

@@ -1,4 +1,5 @@
 import Commands
+import Durability
 import Hooks
 import Keyspace
 import Wire
@@ -10,7 +11,7 @@ package struct SerializedKeys: Sendable {
     var found: [Int] = []
     /// Left out for their size.
     var large: [Int] = []
-    var fieldTTLs: [Int: KeyTransfer.FieldTTLs] = [:]
+    var withFieldTTLs: [Int] = []
 }
 
 /// Keys of a MIGRATE, and what their cores do with them while they are locked.
@@ -23,6 +24,7 @@ package struct KeySelection: Sendable {
     package internal(set) var byCore: [[Int]]
     let replaces: Bool
     let isCluster: Bool
+    var dialect = RDBDialect.redis
 
     func serialize(_ indices: [Int], leavesLarge: Bool, on shard: inout Shard, at now: UnixMillis)
         -> SerializedKeys
@@ -42,24 +44,21 @@ package struct KeySelection: Sendable {
             writer.bulk((isCluster ? "RESTORE-ASKING" : "RESTORE") as StaticString)
             writer.bulk(arguments[1])
             writer.bulk(integer: shard.expiry(of: entry).map { max(1, $0.rawValue - now.rawValue) } ?? 0)
-            Executor.execute(
-                Call(.dump, arguments, hash: hash, database: database, now: now), on: &shard, reply: &writer)
+            if shard.kind(of: entry) == .hash, shard.view(of: entry).deadlineCount > 0 {
+                keys.withFieldTTLs.append(index)
+                DumpPayload.writeBulk(to: &writer) {
+                    DumpPayload.append(shard.view(of: entry), in: dialect, compressing: true, to: &$0)
+                }
+            } else {
+                Executor.execute(
+                    Call(.dump, arguments, hash: hash, database: database, now: now), on: &shard,
+                    reply: &writer)
+            }
             if replaces { writer.bulk("REPLACE" as StaticString) }
             keys.found.append(index)
-            keys.fieldTTLs[index] = fieldTTLs(of: arguments[1], in: shard)
         }
         keys.commands = writer.buffer.bytes.copied()
         return keys
-    }
-
-    /// Nil if the key has none.
-    private func fieldTTLs(of key: RawSpan, in shard: borrowing Shard) -> KeyTransfer.FieldTTLs? {
-        guard let id = shard.locate(key, shard.hash(key), in: database), shard.kind(of: id) == .hash
-        else { return nil }
-        let view = shard.view(of: id)
-        var found: KeyTransfer.FieldTTLs = []
-        view.forEachDeadline(in: 0..<view.deadlineCount) { found.append(($0.copied(), $1)) }
-        return found.isEmpty ? nil : found
     }
 
     func delete(_ indices: [Int], from shard: inout Shard, effects: inout EffectLog, at now: UnixMillis) {

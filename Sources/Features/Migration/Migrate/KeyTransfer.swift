@@ -21,14 +21,7 @@ final class KeyTransfer {
         /// The last piece names its key.
         case piece(KeySender, stores: Int?)
         case cleanup
-        /// An HPEXPIREAT for one field.
-        case fieldTTL(key: Int, isLast: Bool)
     }
-
-    typealias FieldTTLs = [(field: [UInt8], deadline: UnixMillis)]
-
-    /// No HPEXPIREAT is added while so many requests are unanswered.
-    private static let fieldTTLWindow = 1024
 
     /// Unacknowledged pieces. The target applies all that have arrived in one turn.
     static let window = 4
@@ -59,14 +52,9 @@ final class KeyTransfer {
     var obsolete: Set<[UInt8]> = []
     /// The keys that the target has stored.
     var stored: [Int] = []
-    /// The field TTLs that are still to be sent, by key. Only Coronet reads those in a RESTORE payload.
-    var fieldTTLs: [Int: FieldTTLs] = [:]
-    /// Keys with field TTLs whose RESTORE has succeeded. Sent any earlier, HPEXPIREAT could change a key that the target already had.
-    private var restored: [Int] = []
-    /// The target's reply, if it does not have HPEXPIREAT or does not permit it.
-    private(set) var fieldTTLRefusal: String?
-    /// Keys that stay here because an HPEXPIREAT has failed for another reason.
-    private var incomplete: Set<Int> = []
+    /// Hashes with field TTLs that have been sent in Redis's encoding, and those of them that get a second try in Valkey's.
+    private var keysWithFieldTTLs: Set<Int> = []
+    private(set) var keysForValkey: Set<Int> = []
     var error: String?
     var deadline = Int64.max
 
@@ -77,7 +65,6 @@ final class KeyTransfer {
 
     var isAnswered: Bool {
         unanswered.isEmpty && largeKeys.isEmpty && current == nil && !isSerializing && obsolete.isEmpty
-            && restored.isEmpty
     }
 
     func add(_ request: Request, _ write: (inout ReplyWriter) -> Void) {
@@ -91,7 +78,7 @@ final class KeyTransfer {
         if commands.isEmpty { commands = serialized.commands } else { commands += serialized.commands }
         unanswered += serialized.found.map { .restore($0) }
         largeKeys += serialized.large
-        fieldTTLs.merge(serialized.fieldTTLs) { $1 }
+        keysWithFieldTTLs.formUnion(serialized.withFieldTTLs)
     }
 
     /// Takes the large key that was being serialized whole.
@@ -138,51 +125,19 @@ final class KeyTransfer {
         obsolete = []
     }
 
-    /// Adds HPEXPIREAT commands for the hashes that the target has restored without their field TTLs.
-    func addFieldTTLs(isCluster: Bool) {
-        guard let isCoronet = takesPieces, !isSerializing else { return }
-        let request = keys.request
-        while unanswered.count < Self.fieldTTLWindow, let key = restored.last {
-            guard !isCoronet, let (field, deadline) = fieldTTLs[key]?.popLast() else {
-                stored.append(restored.removeLast())
-                continue
-            }
-            if fieldTTLRefusal != nil { fieldTTLs[key] = [] }
-            let isLast = fieldTTLs[key]?.isEmpty == true
-            if isLast { restored.removeLast() }
-            if isCluster {
-                add(.cleanup) { writer in
-                    writer.array(1)
-                    writer.bulk("ASKING" as StaticString)
-                }
-            }
-            add(.fieldTTL(key: key, isLast: isLast)) { writer in
-                writer.array(6)
-                writer.bulk("HPEXPIREAT" as StaticString)
-                writer.bulk(request.arguments[key])
-                writer.bulk(integer: deadline.rawValue)
-                writer.bulk("FIELDS" as StaticString)
-                writer.bulk(integer: 1)
-                writer.bulk(field.span.raw)
-            }
-        }
-    }
-
     private func answer(_ request: Request, error failure: String?) {
         switch request {
         case .cleanup: return
         case .restore(let key):
-            guard failure == nil else { break }
-            if fieldTTLs[key] == nil { stored.append(key) } else { restored.append(key) }
-        case .fieldTTL(let key, let isLast):
-            if let failure, KeySender.isUnsupported(failure) {
-                fieldTTLRefusal = failure
-            } else if let failure {
-                incomplete.insert(key)
-                fail(failure)
+            guard let failure else { return stored.append(key) }
+            let isUnreadable =
+                failure.hasPrefix("ERR DUMP payload") || failure.hasPrefix("ERR Bad data format")
+            guard isUnreadable, keysWithFieldTTLs.contains(key), keysForValkey.insert(key).inserted else {
+                break
             }
-            if isLast, !incomplete.contains(key) { stored.append(key) }
-            return
+            // Coronet reads either encoding, so this target takes no pieces.
+            takesPieces = false
+            return largeKeys.append(key)
         case .probe:
             // Other servers have their own words for an unknown command.
             takesPieces = failure == nil
@@ -208,13 +163,6 @@ final class KeyTransfer {
         while setupReplies > 0 || !unanswered.isEmpty, position < input.count {
             let reading = ReplyElement.read(input.bytes, at: position)
             if reading == .incomplete, input.count - position < 64 << 10 { break }
-            // HPEXPIREAT answers with an array of one number.
-            if case .element(let header) = reading, header.kind == .array, header.parts == 1,
-                case .fieldTTL? = unanswered.first
-            {
-                position = header.end
-                continue
-            }
             guard case .element(let reply) = reading, [.status, .error, .integer].contains(reply.kind) else {
                 return false
             }
@@ -226,7 +174,7 @@ final class KeyTransfer {
                 setupReplies -= 1
             } else if let request = unanswered.first {
                 switch request {
-                case .cleanup, .fieldTTL: break
+                case .cleanup: break
                 case .restore, .probe, .piece: if reply.kind == .integer { return false }
                 }
                 unanswered.removeFirst()

@@ -36,7 +36,7 @@ extension MigrationState {
         guard let transfer = transfers[number] else { return }
         transfer.hasKeys = !transfer.isAnswered
         guard transfer.hasKeys else { return end(number, at: now) }
-        if let index = transfer.largeKeys.first ?? transfer.fieldTTLs.keys.min() {
+        if let index = transfer.largeKeys.first {
             let request = transfer.keys.request
             transfer.add(.probe) { KeySender.writeProbe(key: request.arguments[index].copied(), to: &$0) }
         }
@@ -69,7 +69,6 @@ extension MigrationState {
             if now > transfer.deadline { links.close(link, reason: "timeout") }
             if isStopping { links.close(link, reason: "this node is stopping") }
             transfer.addPieces(at: moment.now, isCluster: isCluster)
-            transfer.addFieldTTLs(isCluster: isCluster)
             if !link.isClosed { startLargeKey(of: transfer) }
             if transfer.isAnswered {
                 idleLinks.append((transfer.destination, link, now + Self.idleMillis))
@@ -88,7 +87,8 @@ extension MigrationState {
         guard let takesPieces = transfer.takesPieces, transfer.current == nil, !transfer.isSerializing,
             takesPieces || transfer.commands.isEmpty, let index = transfer.largeKeys.popLast()
         else { return }
-        let keys = transfer.keys
+        var keys = transfer.keys
+        if transfer.keysForValkey.contains(index) { keys.dialect = .valkey }
         let key = keys.request.arguments[index].copied()
         if takesPieces {
             let sender = KeySender(
@@ -115,14 +115,6 @@ extension MigrationState {
     private mutating func end(_ number: UInt64, at now: Int64) {
         guard let transfer = transfers.removeValue(forKey: number) else { return }
         transfer.current?.sender.cancel()
-        if let refusal = transfer.fieldTTLRefusal, now >= nextWarningAt {
-            nextWarningAt = now + 60_000
-            logger.warning(
-                """
-                MIGRATE: \(transfer.destination.host):\(transfer.destination.port) refuses hash-field TTLs; \
-                unless it is Coronet, those fields will not expire there: \(refusal.prefix(28))
-                """)
-        }
         var moved = transfer.keys
         moved.byCore = byCore(transfer.keepsKeys ? [] : transfer.stored, of: transfer.keys.request)
         transfer.commands = []

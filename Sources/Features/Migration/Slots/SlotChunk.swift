@@ -36,6 +36,7 @@ package struct SlotChunk: Sendable {
     mutating func fill(_ order: Order, on shard: inout Shard, at now: UnixMillis) {
         let database = Self.database
         var batch = EffectLog.batch(isOn: true)
+        batch.repeatsFieldTTLs = false
         var entries: [EntryID] = []
         var name = ByteBuffer()
         for _ in 0..<Self.bucketsMax {

@@ -119,7 +119,7 @@ extension AOFState {
         guard core == .first else { return }
         if let job, job.rewrite != nil {
             job.fail("a full sync replaces the data")
-            job.giveUp()
+            job.giveUp("by a full sync")
         }
         end()
         awaitsFullSync = true

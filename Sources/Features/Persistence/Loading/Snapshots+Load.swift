@@ -39,7 +39,7 @@ extension Snapshots {
         let countMax = ceiling == .max ? Self.itemsPerStore : Self.itemsUnderCeiling
         share.isStarved = false
         // A growing arena has an eighth of its size ready in advance, which is too much extra memory for a full sync.
-        if limitsPagesAhead(for: share) { shard.limitPagesAhead(to: max(8 << 20, shard.usedBytes / 32)) }
+        if share.job.incoming != nil { shard.limitPagesAhead(to: max(8 << 20, shard.usedBytes / 32)) }
         repeat {
             if let batch = share.batch {
                 do throws(RDBReader.Failure) {
@@ -68,10 +68,6 @@ extension Snapshots {
     }
 
     /// With `maxmemory` or active defragmentation, the memory budget sets that limit.
-    private func limitsPagesAhead(for share: LoadShare) -> Bool {
-        share.job.incoming != nil && !settings.limitsSpareMemory
-    }
-
     private mutating func wakeForLoading(_ cores: [CoreID]) {
         for core in cores { actions.append(.send(.wakeLoader, to: core)) }
     }
@@ -178,7 +174,6 @@ extension Snapshots {
     private mutating func endLoading(_ share: LoadShare, on shard: inout Shard) {
         load = nil
         share.store.finish(&shard)
-        if limitsPagesAhead(for: share) { shard.limitPagesAhead(to: .max) }
         noteProgress(of: share)
         guard let outcome = share.job.end(of: share.store) else { return }
         actions.append(.send(.coresLoaded(share.job, outcome), to: .first))

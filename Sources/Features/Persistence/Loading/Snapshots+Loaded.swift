@@ -1,3 +1,4 @@
+import Commands
 import Configuration
 import Durability
 import Hooks
@@ -12,6 +13,9 @@ extension Snapshots {
                 "\(job.path): skipped \(outcome.moduleRecordsSkipped) module AUX record(s); modules are not supported, and new snapshots omit them"
             )
         }
+        status.flushDueMillis.store(
+            outcome.auxiliaryFields[FlushRecord.auxiliaryField].flatMap { Int64($0) } ?? 0, ordering: .relaxed
+        )
         if job.incoming != nil { return actions.request(.fullSyncLoaded(outcome.summary)) }
         status.endLoad(nowSeconds: moment.unixSeconds)
         if let failure = outcome.failure {

@@ -15,6 +15,8 @@ package struct SnapshotWaiter: Sendable {
         case stop(isForced: Bool)
         /// SHUTDOWN FAILOVER, until the hand-over has ended.
         case handOver(saves: Bool, isForced: Bool, isSafe: Bool = false)
+        /// The `UnsavedFlushes` of a core.
+        case flush(of: CoreID)
         /// DEBUG RELOAD.
         case reload(saves: Bool)
     }
@@ -24,6 +26,9 @@ package struct SnapshotWaiter: Sendable {
     let client: (core: CoreID, reply: PendingReply)?
 
     var wantsStop: Bool { if case .stop = purpose { true } else { false } }
+
+    /// Whether a snapshot in the background is of no use any more.
+    var supersedesBackgroundSave: Bool { if case .flush = purpose { true } else { wantsStop } }
 }
 
 /// The state of the snapshot jobs, which run one at a time. Lives on the first core.

@@ -1,3 +1,4 @@
+import Commands
 import Durability
 import Configuration
 import Hooks
@@ -58,7 +59,7 @@ package final class SnapshotJob: Sendable {
     let isFailed = Atomic<Bool>(false)
     /// It was cancelled.
     private let wasGivenUp = Atomic<Bool>(false)
-    /// Whether any core has met hash fields that expire.
+    /// Whether a shard has hash fields with TTLs at the snapshot point.
     let hasFieldTTLs = Atomic<Bool>(false)
     private let shared = Mutex(Shared())
 
@@ -70,6 +71,7 @@ package final class SnapshotJob: Sendable {
         /// The code of the function libraries, and the AUX fields with the replication ID and offset, at the snapshot point.
         var libraries: [[UInt8]] = []
         var replicationFields: [(name: String, value: String)] = []
+        var flushDueMillis: Int64 = 0
     }
 
     /// What went wrong.
@@ -111,7 +113,7 @@ package final class SnapshotJob: Sendable {
         isPlain = plainFolders.contains(folder)
         isDirect = !isPlain && sync == nil && !options.writesRecords && dataBytes >= settings.directBytesMin
         options.fillsPages = isDirect
-        options.dialect = sync?.dialect ?? .compatible
+        options.dialect = sync?.dialect ?? .redis
         self.options = options
         hasChecksum = settings.hasChecksum
         // Direct writes leave nothing in the page cache to sync.
@@ -137,10 +139,7 @@ package final class SnapshotJob: Sendable {
     /// The result for Replication, once the job is over.
     var syncOutcome: SyncOutcome {
         if let failure { return .failed("\(failure)") }
-        let hasFieldTTLs = hasFieldTTLs.load(ordering: .relaxed)
-        return pipe == nil
-            ? .written(path: path, length: length, hasFieldTTLs: hasFieldTTLs)
-            : .streamed(end: end().bytes, hasFieldTTLs: hasFieldTTLs)
+        return pipe == nil ? .written(path: path, length: length) : .streamed(end: end().bytes)
     }
 
     /// A piece of the file has been written.
@@ -163,7 +162,7 @@ package final class SnapshotJob: Sendable {
     func fail(_ step: String, _ error: DiskError? = nil) { fail(Failure(step, error)) }
 
     /// Cancels the job, which does not count as a failed snapshot.
-    func giveUp(_ reason: String = "in favour of the shutdown snapshot") {
+    func giveUp(_ reason: String) {
         wasGivenUp.store(true, ordering: .relaxed)
         fail("cancelled \(reason)")
     }
@@ -183,28 +182,34 @@ package final class SnapshotJob: Sendable {
     /// Takes what the header needs from the snapshot point, while all shards are held. A field for replicas replaces the
     /// position's field of the same name.
     package func notePoint(
-        libraries: [[UInt8]], position: [(name: String, value: String)],
+        libraries: [[UInt8]], flushDueMillis: Int64, position: [(name: String, value: String)],
         forReplicas: [(name: String, value: String)]
     ) {
         let fields =
             position.filter { field in !forReplicas.contains { $0.name == field.name } } + forReplicas
-        shared.withLock { ($0.libraries, $0.replicationFields) = (libraries, fields) }
+        shared.withLock {
+            ($0.libraries, $0.replicationFields, $0.flushDueMillis) = (libraries, fields, flushDueMillis)
+        }
     }
 
     /// The first bytes of the file.
     func header(auxiliaryFields: [(name: String, value: String)]) -> [UInt8] {
-        let (libraries, replicationFields) = shared.withLock { ($0.libraries, $0.replicationFields) }
+        let (libraries, replicationFields, due) = shared.withLock {
+            ($0.libraries, $0.replicationFields, $0.flushDueMillis)
+        }
         if options.writesRecords {
             return SnapshotLayout.headerOfRecords(summed: options.sumsRecords)
                 + FunctionPayload.commands(loading: libraries)
+                + (due == 0 ? [] : FlushRecord.bytes(dueMillis: due))
         }
         let databases = shared.withLock { $0.databases }
         return SnapshotLayout.header(
-            facts: auxiliaryFields + replicationFields,
+            facts: auxiliaryFields + replicationFields
+                + (due == 0 ? [] : [(FlushRecord.auxiliaryField, "\(due)")]),
             databases: databases.sorted { $0.key < $1.key }.map {
                 ($0.key, $0.value.keys, $0.value.expiring)
             },
-            dialect: options.dialect
+            dialect: options.dialect, hasFieldTTLs: hasFieldTTLs.load(ordering: .relaxed)
         ) + FunctionPayload.records(of: libraries)
     }
 

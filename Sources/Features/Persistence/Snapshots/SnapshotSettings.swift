@@ -18,8 +18,6 @@ package struct SnapshotSettings: Sendable {
     var syncsIncrementally = true
     var keyDelayMicros: UInt64 = 0
     var databases = 16
-    /// Whether `maxmemory` or active defragmentation limits the pages that a shard prepares in advance.
-    var limitsSpareMemory = false
 
     package init() {}
 
@@ -31,7 +29,6 @@ package struct SnapshotSettings: Sendable {
         savePoints = settings.savePoints
         stopsWritesAfterFailure = settings.stopsWritesAfterFailedSave
         databases = settings.databases
-        limitsSpareMemory = settings.maxMemoryBytes > 0 || settings.activeDefrag
         compresses = settings.snapshotCompresses
         hasChecksum = settings.snapshotSums
         hasRecordChecksums = settings.log.hasChecksums

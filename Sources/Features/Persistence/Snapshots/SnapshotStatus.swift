@@ -1,4 +1,5 @@
 import Hooks
+import Logging
 import Synchronization
 
 /// What the node knows about its snapshots: statistics for INFO, and what cores tell each other. Shared.
@@ -30,6 +31,22 @@ package final class SnapshotStatus: Sendable {
 
     /// Cores that hold so much of a snapshot that writes have to wait for the disk.
     package let coresCongested = Atomic<Int>(0)
+
+    /// The Unix time at which a delayed `flush_all` is due; 0 if there is none. Any core sets it. It is a part of the data, so snapshots
+    /// and the journal have it too.
+    package let flushDueMillis = Atomic<Int64>(0)
+
+    package func isFlushOverdue(atMillis now: Int64) -> Bool {
+        (1...max(1, now)).contains(flushDueMillis.load(ordering: .relaxed))
+    }
+
+    /// Redis and earlier releases do not run that flush. If a primary or the AOF's writer has gone on well past its time, it would
+    /// delete what was written since.
+    package func dropFlush(ifWrittenAt millis: Int64, _ logger: Logger) {
+        guard isFlushOverdue(atMillis: millis - 2000) else { return }
+        flushDueMillis.store(0, ordering: .relaxed)
+        logger.notice("A delayed flush_all is dropped here: the data has been in use since its time")
+    }
 
     package let points = SnapshotPoints()
     /// The sizes of the last good file, and of the memory that its data took.

@@ -117,6 +117,7 @@ extension Snapshots {
         switch waiter.purpose {
         case .backgroundSave, .handOver, .cancel: break
         case .stop(let isForced): stopAfterSave(job, for: waiter, isForced: isForced)
+        case .flush(let core): answerFlushes(of: core, after: job)
         case .save where job.failure == nil: reply(to: waiter) { $0.ok() }
         case .reload where job.failure == nil: reload(for: waiter, at: moment)
         case .save, .reload: reply(to: waiter) { $0.error("ERR" as StaticString) }

@@ -9,7 +9,7 @@ import Reactor
 extension Snapshots {
     mutating func admit(_ waiter: SnapshotWaiter, _ totals: Totals, at moment: Moment) {
         switch waiter.purpose {
-        case .save, .stop, .reload(saves: true): save(for: waiter, totals, at: moment)
+        case .save, .stop, .flush, .reload(saves: true): save(for: waiter, totals, at: moment)
         case .handOver:
             coordinator.handOverWaiters.append(waiter)
             actions.request(.handOver)
@@ -36,8 +36,10 @@ extension Snapshots {
     mutating func save(for waiter: SnapshotWaiter, _ totals: Totals, at moment: Moment) {
         holdBackForStop([waiter])
         if coordinator.job != nil || status.isLoading {
-            if waiter.wantsStop, let job = coordinator.job, job.isInBackground, job.rewrite == nil {
-                job.giveUp()
+            if waiter.supersedesBackgroundSave, let job = coordinator.job, job.isInBackground,
+                job.rewrite == nil
+            {
+                job.giveUp(waiter.wantsStop ? "in favour of the shutdown snapshot" : "by a flush")
             }
             coordinator.queuedWaiters.append(waiter)
         } else {

@@ -19,6 +19,7 @@ extension Snapshots {
         case lastSaveStatusChanged
         case emptyAndLoad(LoadJob)
         case wakeLoader
+        case flushesSaved(error: String?)
         case reply(PendingReply, [UInt8])
         case closeWithoutReply(PendingReply)
 
@@ -63,6 +64,9 @@ extension Snapshots {
         case beginReload(LoadJob)
         case endReload
 
+        /// Send the replies that have waited for the snapshot after a flush, or the error in their place.
+        case releaseFlushReply(ClientID, error: String?)
+
         /// Whether the stop skips the wait for replicas.
         case setStopsAtOnce(Bool)
         /// Have a replica take over this node's slots, if it has any. Then deliver `handOverEnded`.
@@ -103,6 +107,7 @@ extension Snapshots {
         case .emptyAndLoad(let job):
             shard.empty()
             beginLoading(job)
+        case .flushesSaved(let error): flushesSaved(error: error)
         case .wakeLoader: load?.isStarved = false
         case .reply(let pending, let bytes): actions.append(.reply(pending, bytes))
         case .closeWithoutReply(let pending): actions.request(.closeWithoutReply(pending))

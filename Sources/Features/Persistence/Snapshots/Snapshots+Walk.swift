@@ -23,6 +23,9 @@ extension Snapshots {
             let index = DatabaseIndex(number: number)
             let keys = shard.count(in: index)
             if keys > 0 { job.add(database: number, keys: keys, expiring: shard.expiringCount(in: index)) }
+            if shard.countOfHashesWithDeadlines(in: index) > 0 {
+                job.hasFieldTTLs.store(true, ordering: .relaxed)
+            }
         }
         job.changes.add(shard.changes, ordering: .relaxed)
         share = SnapshotShare(job: job, encoder: encoder)
@@ -99,7 +102,6 @@ extension Snapshots {
             if !shard.continueSnapshot(atMost: job.delayMicros > 0 ? 1 : 4) {
                 share.isWalkDone = true
                 encoder.finish()
-                if encoder.hasFieldTTLs { job.hasFieldTTLs.store(true, ordering: .relaxed) }
                 break
             }
             if job.delayMicros > 0 {

@@ -27,6 +27,9 @@ package struct Snapshots {
     var load: LoadShare?
     /// Used on the first core only.
     var coordinator = SnapshotCoordinator()
+    var flushes = UnsavedFlushes()
+    /// On the first core: a delayed flush is due, and has begun.
+    package var isFlushing = false
     var file = SnapshotFile.closed
     /// What the ring has to do at the end of the turn.
     var operations: [FileOperation] = []
@@ -57,7 +60,13 @@ package struct Snapshots {
     /// Whether this core takes part in loading one.
     package var isLoading: Bool { load != nil }
 
-    package var isInUse: Bool { isWalking || load != nil || !operations.isEmpty || !heldOperations.isEmpty }
+    package var isInUse: Bool {
+        isWalking || load != nil || !operations.isEmpty || !heldOperations.isEmpty || hasFlushesToAskFor
+    }
+
+    private var hasFlushesToAskFor: Bool {
+        !flushes.running.isEmpty || flushes.done != nil && flushes.saving == nil
+    }
 
     /// The free space that `dir` needs for the file under way, or for the next one. On the first core.
     /// - Parameter isDue: the node writes such files without being asked.
@@ -74,6 +83,9 @@ package struct Snapshots {
 
     package func deadline(at instant: Instant) -> Instant? {
         if !operations.isEmpty || load?.isStarved == false { return .past }
+        if hasFlushesToAskFor, !isWalking {
+            return flushes.running.isEmpty ? .past : instant.advanced(byMillis: 1)
+        }
         guard isWalking, let share else { return nil }
         if share.hasWork(at: instant, isFileOpen: file.id != nil) { return .past }
         return share.restsUntil > instant ? share.restsUntil : nil

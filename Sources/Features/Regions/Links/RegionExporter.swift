@@ -131,6 +131,7 @@ package struct RegionExporter: ~Copyable {
     {
         let database = DatabaseIndex(number: min(number, databaseCount - 1))
         var batch = EffectLog.batch(isOn: true)
+        batch.repeatsFieldTTLs = false
         if prefixes.isEmpty {
             let hash = shard.hash(key)
             if number >= databaseCount || shard.find(key, hash, in: database, at: now, .peek) == nil {

@@ -12,8 +12,6 @@ package struct ReplicationClient {
     /// What it has said with REPLCONF.
     package var options = ReplicaOptions()
     package var isInTransaction = false
-    /// Earlier commands of its pipeline have not been answered.
-    package var awaitsReplies = false
     package var isReplica = false
     package var isMonitorOrSubscriber = false
 
@@ -24,8 +22,6 @@ package struct ReplicationClient {
 package enum ReplicationCommandOutcome {
     /// It has been answered, or has no reply.
     case done
-    /// It runs again once the client's earlier commands have been answered.
-    case retryAfterReplies
     /// REPLCONF has been answered. The connection keeps these options.
     case configured(ReplicaOptions)
     /// The connection has become a further one of a replica, and carries no more replies.
@@ -155,7 +151,6 @@ extension ReplicationState {
         guard client.options.wantsKeys || !client.options.wantsStream else {
             throw ReplicationError("ERR rdb-filter-only requires rdb-only")
         }
-        if client.awaitsReplies { return .retryAfterReplies }
         return .sync(SyncCommand(position: position, isFailover: isFailover))
     }
 

@@ -65,7 +65,6 @@ extension ReplicationState {
             throw ReplicationError("ERR timeout is not an integer or out of range")
         }
         guard millis >= 0 else { throw ReplicationError("ERR timeout is negative") }
-        if client.awaitsReplies { return .retryAfterReplies }
         return .wait(WaitCommand(replicas: replicas, millis: millis, mayBlock: !client.isInTransaction))
     }
 

@@ -75,16 +75,6 @@ extension ReplicationState {
 
     package mutating func snapshotEnded(_ outcome: SyncOutcome) {
         guard let sync = coordinator.outgoing.take() else { return }
-        if outcome.hasFieldTTLs {
-            for request in sync.requests where request.options.server == .other && request.options.wantsStream
-            {
-                logger.warning(
-                    """
-                    replication: replica \(request.address) has not announced support for hash-field TTLs; \
-                    unless it is Coronet, those fields will not expire there
-                    """)
-            }
-        }
         switch outcome {
         case .failed(let failure):
             logger.warning("replication: the snapshot for a full sync failed: \(failure)")
@@ -97,10 +87,10 @@ extension ReplicationState {
             // A file that cannot be opened ends the snapshot before its feeds start.
             if sync.endMark == nil, !sync.hasStartedFeeds { coordinator.isBusy = false }
             for request in sync.requests { send(.close(request.client), to: request.core) }
-        case .streamed(let end, _):
+        case .streamed(let end):
             sync.pipe.write(end + (sync.endMark ?? "").utf8)
             sync.pipe.end(as: .complete)
-        case .written(let path, let length, _):
+        case .written(let path, let length):
             sync.pipe.write(Array("$\(length)\r\n".utf8))
             coordinator.snapshotFiles.append(SnapshotFileSender(path: path, length: length, pipe: sync.pipe))
         }

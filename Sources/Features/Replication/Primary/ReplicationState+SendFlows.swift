@@ -32,7 +32,6 @@ extension ReplicationState {
         guard let number = Decimal.parse(arguments[2]) else { throw .notInteger }
         let anywhere = arguments.count == 5 && arguments[4].spells("anywhere")
         guard anywhere || arguments.count == 4 else { throw ReplicationError("ERR syntax error") }
-        if client.awaitsReplies { return .retryAfterReplies }
         let token = arguments[1].text
         guard let group = shared.flowGroups.withLock({ $0.values.first { $0.token == token } }),
             let admission = group.admit(Int(number), on: id, anywhere: anywhere)

@@ -20,13 +20,7 @@ package struct SyncRequest: Sendable {
     var core: CoreID { asker.core }
     var client: ClientID { asker.reply.client }
 
-    var dialect: RDBDialect {
-        switch options.server {
-        case .redis8: .redis
-        case .valkey9: .valkey
-        case .coronet, .other: .compatible
-        }
-    }
+    var dialect: RDBDialect { options.server == .valkey9 ? .valkey : .redis }
 }
 
 /// For INFO stats.
@@ -67,7 +61,6 @@ extension ReplicationState {
         }
         coordinator.lastReplicaAt = clock
         settleHistory()
-        if request.dialect != .compatible { broadcast(.repeatFieldTTLs) }
         send(.adoptReplica(request), to: request.core)
         guard request.options.wantsKeys else { return self.request(.collectFunctions(for: request)) }
         if let position = request.position, position.id != "?", request.options.wantsStream {

@@ -41,8 +41,8 @@ extension ReplicationState {
                 && !shared.applyPoint.holds()
     }
 
-    /// Whether the primary's transactions pass a `BlockJoiner`. Under strict order, the events of two must not mix.
-    package var joinsBlocks: Bool { coreCount > 1 && !tuning.hasStrictOrder }
+    /// Whether the primary's transactions pass a `BlockJoiner`.
+    package var joinsBlocks: Bool { coreCount > 1 }
 
     private mutating func beginBatch(
         _ session: PrimarySession, _ input: borrowing ByteBuffer, on applier: ClientID

@@ -25,7 +25,7 @@ extension ReplicationState {
         ReplicationProgress(
             offset: coordinator.hasHistory ? journal.offset : 0,
             isLinkUp: isLinkUp && coordinator.session?.link.isClosed == false,
-            millisSinceContact: coordinator.lastContact.map { instant.millis - $0 },
+            millisSinceContact: millisSinceContact(at: instant),
             millisSinceStream: coordinator.streamedAt.map { instant.millis - $0 },
             laggingCopy: coordinator.holdsLaggingCopy ? currentPosition : nil)
     }
@@ -93,6 +93,11 @@ extension ReplicationState {
     private mutating func demote() {
         coordinator.isBusy = true
         step(prepare: .stopWrites, .becomeReplica, finish: .demoted)
+    }
+
+    /// On the first core: since something has come over an established link to the primary.
+    package func millisSinceContact(at instant: Instant) -> Int64? {
+        coordinator.lastContact.map { instant.millis - $0 }
     }
 
     func finishDemotion() {

@@ -11,11 +11,6 @@ package struct FunctionLoader {
 
     package init(memoryLimit: Int, logger: Logger) { (self.memoryLimit, self.logger) = (memoryLimit, logger) }
 
-    /// Whether a FUNCTION command brings code, and so needs room under `maxmemory`.
-    package static func addsCode(_ arguments: Arguments) -> Bool {
-        arguments[1].spells("load") || arguments[1].spells("restore")
-    }
-
     /// What the journal gets for a command that `change` has accepted. A payload gets the version that every reader knows.
     package static func record(of arguments: Arguments) -> RequestCopy {
         let request = RequestCopy(arguments)

@@ -12,10 +12,13 @@ package struct ControlGroups {
     /// Those of this process, read now.
     package static var current: ControlGroups { ControlGroups(KernelFiles(root: "/"), "self") }
 
+    /// Memory for each core by default: what its buffers may take must leave most of that to the data.
+    package static var bytesPerCore: UInt64 { 128 << 20 }
+
     /// The default number of cores. The quota is rounded down, because a throttled core stalls all of its clients.
-    package static func coreCount(allowed: Int, quota: Double?) -> Int {
-        guard let quota, quota < Double(allowed) else { return allowed }
-        return max(1, Int(quota))
+    package static func coreCount(allowed: Int, quota: Double?, memoryBytes: UInt64? = nil) -> Int {
+        let affordable = Int(clamping: (memoryBytes ?? .max) / bytesPerCore)
+        return max(1, min(Int(min(quota ?? .infinity, Double(allowed))), affordable))
     }
 
     package init(_ files: KernelFiles, _ process: String) {

@@ -1,4 +1,6 @@
+import Buffers
 import Hooks
+import Keyspace
 import Reactor
 import Wire
 
@@ -7,7 +9,7 @@ extension Clients {
     /// Bytes of a connection that cannot be executed now. Much at once is part of a large request or of a long pipeline, which
     /// grows into a buffer that has been large before; little goes where it takes little.
     mutating func bufferInput(_ bytes: RawSpan, for index: ConnectionIndex) {
-        if bytes.byteCount >= CoreTuning.inputWorthPooling,
+        if !prepareLargeRequest(index, for: bytes.byteCount), bytes.byteCount >= CoreTuning.inputWorthPooling,
             connections[index].queryBuffer.capacity < CoreTuning.inputWorthPooling,
             let buffer = bufferPool.lend()
         {
@@ -20,7 +22,17 @@ extension Clients {
     mutating func receive(upTo count: Int, from socket: SocketID, _ ring: inout some RingDriver & ~Copyable)
         -> Int
     {
-        connections[socket.index].queryBuffer.receive(upTo: count, from: socket, &ring, pool: &bufferPool)
+        _ = prepareLargeRequest(socket.index, for: count)
+        return connections[socket.index].queryBuffer.receive(
+            upTo: count, from: socket, &ring, pool: &bufferPool)
+    }
+
+    /// False unless the connection is in the middle of a request that `requestBuffers` serves.
+    @inline(__always)
+    private mutating func prepareLargeRequest(_ index: ConnectionIndex, for incoming: Int) -> Bool {
+        guard connections[index].parser.awaitedLength >= RequestBuffers.sizes.lowerBound else { return false }
+        let missing = connections[index].parser.missingBytes(after: connections[index].queryBuffer.count)
+        return connections[index].queryBuffer.prepare(for: incoming, missing: missing, from: &requestBuffers)
     }
 
     /// Gives up the beginning of a request if it still lies at the end of `bytes`, and may be parsed there. Returns its length.
@@ -41,7 +53,12 @@ extension Clients {
     /// A small buffer has not come from the pool, which would fill up with its like.
     mutating func recycle(buffered buffer: consuming ByteBuffer, _ base: borrowing CoreBase) {
         guard buffer.capacity >= CoreTuning.inputWorthPooling else { return }
-        bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
+        if RequestBuffers.owns(buffer) {
+            let limit = Thresholds(base.tuning.maxMemory, cores: base.coreCount)
+            requestBuffers.takeBack(buffer, bytesMax: limit.limit > 0 ? limit.unusedBuffers : .max)
+        } else {
+            bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
+        }
     }
 
     /// They are tight before a client has authenticated, and wide for what a primary has accepted.

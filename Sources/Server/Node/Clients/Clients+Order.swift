@@ -6,40 +6,10 @@ import Wire
 
 // `pipeline-order`: in which order other clients see the commands of one pipeline take effect.
 extension Clients {
-    /// Whether a request may be dispatched while earlier ones of its connection may still be running on other cores.
+    /// Whether all of a connection's requests take effect in their order. Nobody can look at the keys of a transaction that is executing.
     @inline(__always)
-    mutating func keepsOrder(
-        _ index: ConnectionIndex, _ request: PendingRequest, _ arguments: Arguments, _ base: inout CoreBase
-    )
-        -> Bool
-    {
-        guard let command = request.command else { return true }
-        let profile = base.commands.profile(of: command)
-        if base.tuning.hasStrictOrder { return keepsStrictOrder(index, profile, arguments, base) }
-        if profile.flags.contains(.write) || command == .exec { base.requestFence() }
-        return true
-    }
-
-    /// Only single-key commands for one and the same core may be outstanding together: that core keeps their order.
-    @inline(never)
-    private mutating func keepsStrictOrder(
-        _ index: ConnectionIndex, _ profile: CommandProfile, _ arguments: Arguments,
-        _ base: borrowing CoreBase
-    )
-        -> Bool
-    {
-        let flags = connections[index].flags
-        // It waits anyway, or belongs to a transaction, whose keys nobody else can look at.
-        if flags.contains(anyOf: [.refusing, .executing]) { return true }
-        var core: CoreID?
-        if case .firstKey = profile.route, Int(profile.keys.first) < arguments.count {
-            core = base.owner(of: arguments[Int(profile.keys.first)])
-        }
-        guard connections[index].order.isEmpty else {
-            return core != nil && core == connections[index].awaitedCore
-        }
-        connections[index].awaitedCore = core
-        return true
+    func keepsOneOrder(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
+        base.tuning.hasStrictOrder && !connections[index].flags.contains(.executing)
     }
 
     /// - Parameter keys: nil for all there are.
@@ -63,9 +33,11 @@ extension Clients {
     }
 
     /// - Parameter ticket: nil for that of the request that takes its place next.
-    mutating func noteStep(of index: ConnectionIndex, on keys: [LockKey]?, ticket: UInt32? = nil) {
+    mutating func noteStep(
+        of index: ConnectionIndex, on keys: [LockKey]?, ticket: UInt32? = nil, _ base: borrowing CoreBase
+    ) {
         let (number, ticket) = (openDependencies(index), ticket ?? connections[index].order.nextTicket)
-        dependencies[number].noteStep(on: keys, ticket: ticket)
+        dependencies[number].noteStep(on: keepsOneOrder(index, base) ? nil : keys, ticket: ticket)
     }
 
     package func mayReportInPipeline(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
@@ -91,7 +63,7 @@ extension Clients {
             return false
         }
         return switch admission {
-        case .lacksMemory, .groupIsFull: true
+        case .lacksMemory: true
         case .refused: base.conditions.contains(.busyScript)
         case .admitted, .paused, .later: false
         }

@@ -36,17 +36,19 @@ extension Clients {
 extension Clients {
     /// What TIME answers: the present, but the same all through a script or a transaction.
     package mutating func shownMicros(to index: ConnectionIndex, present: Int64) -> Int64 {
-        if connections[index].flags.contains(.scriptClient) {
-            let (micros, count) = scriptTime ?? (present, 0)
-            scriptTime = (micros, count + 1)
+        let isScript = connections[index].flags.contains(.scriptClient)
+        let transaction =
+            isScript
+            ? connections[index].heldLocks?.transaction
+            : connections[index].flags.contains(.executing) ? connections[index].transaction : nil
+        var micros = transaction?.shownMicros ?? present
+        if isScript {
+            let (first, count) = scriptTime ?? (micros, 0)
+            scriptTime = (first, count + 1)
             // A script that keeps asking waits for the time to pass, and would never end.
-            return count < 1000 ? micros : present
+            micros = count < 1000 ? first : present
         }
-        guard connections[index].flags.contains(.executing), let transaction = connections[index].transaction
-        else {
-            return present
-        }
-        transaction.shownMicros = transaction.shownMicros ?? present
-        return transaction.shownMicros ?? present
+        transaction?.shownMicros = micros
+        return micros
     }
 }

@@ -27,6 +27,7 @@ package struct Clients: ~Copyable {
     var dependencies = DependencyTable()
     /// Empty reply buffers, warm ones last.
     var bufferPool = BufferPool()
+    var requestBuffers = RequestBuffers()
     /// Replies of so many bytes are offered to `zeroCopy`, which is nil while that feature is off.
     var zeroCopyBytesMin = Int.max
     var zeroCopy: ZeroCopyReplies?

@@ -30,13 +30,14 @@ extension Connection {
 
     /// What its replies can wait for before they are sent. Several may apply.
     package enum ReplyHold {
-        case log, replicas, missedKeys
+        case log, replicas, missedKeys, snapshot
 
         var flag: Flags {
             switch self {
             case .log: .held
             case .replicas: .awaitsReplicas
             case .missedKeys: .hasWaitingReads
+            case .snapshot: .awaitsSnapshot
             }
         }
     }

@@ -11,7 +11,7 @@ extension Connection {
             case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
             case scriptClient, memcached, regionLink, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
-            case dropsOutput, sendsCopies, importSource
+            case dropsOutput, sendsCopies, importSource, awaitsSnapshot
         }
 
         @usableFromInline package let rawValue: UInt64
@@ -109,6 +109,8 @@ extension Connection {
         package static let replicationLink: Flags = [.primaryLink, .replicaLink]
         /// Its replies wait for `sync-replicas` (`HeldWrites`).
         package static var awaitsReplicas: Self { Self(.awaitsReplicas) }
+        /// Its replies wait for the snapshot after its flush.
+        static var awaitsSnapshot: Self { Self(.awaitsSnapshot) }
         /// Has at least one pub/sub subscription.
         package static var subscribed: Self { Self(.subscribed) }
         /// `HELLO SHARED`: it carries the commands of many clients of a proxy.
@@ -141,7 +143,7 @@ extension Connection {
         package static var marksScriptErrors: Self { Self(.marksScriptErrors) }
         /// Another core may not have begun a watch of it yet: later commands must not read elsewhere before it has.
         static var awaitsWatch: Self { Self(.awaitsWatch) }
-        /// It has requests for this core's shard in the turn's wave, which run at the start of the next turn. Later ones follow them there.
+        /// Until it has all its replies, its requests for this core's shard travel in the turn's wave, and run at the start of the next turn.
         static var inWave: Self { Self(.inWave) }
     }
 }

@@ -27,8 +27,6 @@ import Wire
     package private(set) var flags: Flags = []
     package private(set) var database = DatabaseIndex(rawValue: 0)
     var lastCommand: StatIndex = .none
-    /// With strict pipeline order: the one core that all awaited replies come from.
-    var awaitedCore: CoreID?
     /// Why it is `blocked`; nil while it is not.
     private(set) var wait: WaitReason?
     /// Seconds since 1970.
@@ -42,6 +40,8 @@ import Wire
     var queryBuffer = QueryBuffer()
     /// Replies that may be sent.
     package var reply = ReplyWriter(version: .v2)
+    /// While it awaits replies: the chain of its latest write (`WriteOrder`).
+    var chain: UInt32 = 0
     /// Replies that are being sent.
     var inFlight = ByteBuffer()
     /// Large values that belong into `reply` and `inFlight`, and are sent from their shards.
@@ -394,21 +394,20 @@ extension Connection {
 
     mutating func gotAllReplies() {
         assert(order.isEmpty, "replies are awaited")
-        flags.remove(.awaitsWatch)
+        flags.subtract([.awaitsWatch, .inWave])
     }
 
-    /// These two return false if it has done so before.
+    @inline(__always) mutating func enterWave() {
+        assert(!order.isEmpty, "the last reply takes a connection out of the wave")
+        flags.insert(.inWave)
+    }
+
+    /// Returns false if it has done so before.
     mutating func beginDependencies() -> Bool { flags.insert(.hasDependencies).inserted }
-    mutating func enterWave() -> Bool { flags.insert(.inWave).inserted }
 
     mutating func endDependencies() {
         assert(has(.hasDependencies), "dependencies end once")
         flags.remove(.hasDependencies)
-    }
-
-    mutating func leaveWave() {
-        assert(has(.inWave), "a wave lists each member once")
-        flags.remove(.inWave)
     }
 
     /// What `CorePlacement` has made of its latest request.

@@ -41,7 +41,7 @@ extension CoreBase {
         }
         body.requests[index].asker.isInSlowLog = true
         let arguments = body.arguments(of: request)
-        let words = SlowRequest(request.command, arguments)
+        let words = SlowRequest(request.command, arguments, within: tuning.traffic.entryLimits)
         let client = request.asker.client
         tell(origin) { $0.logSlow(cycles, words, of: client) }
     }

@@ -57,14 +57,16 @@ extension CoreBase {
 
     /// The shards of a transaction that would spend most of its time on round trips between them, as for COPY; nil for any other.
     /// Also nil during a long script, for which it would wait with all other clients of those shards behind it.
-    func shardsWorthBorrowing(for queued: borrowing HopBatch.Body) -> ShardSet? {
-        guard coreCount > 1, Self.borrowingCounts.contains(queued.requests.count),
-            node.scripting.running.isEmpty
+    /// - Parameter inAnyCase: its keyspace events keep their order only if one core runs it.
+    func shardsWorthBorrowing(for queued: borrowing HopBatch.Body, inAnyCase: Bool) -> ShardSet? {
+        guard coreCount > 1,
+            inAnyCase
+                || Self.borrowingCounts.contains(queued.requests.count) && node.scripting.running.isEmpty
         else { return nil }
         var (shards, roundTrips) = (ShardSet(id), 0)
         for place in queued.requests.indices {
             let request = queued.requests[place]
-            guard request.command.isBrief else { return nil }
+            guard inAnyCase || request.command.isBrief else { return nil }
             let call = queued.call(of: request, at: now, tuning)
             let profile = commands.profile(of: request.command)
             if profile.route == .multiKey, division(of: call, profile) == .indivisible {
@@ -77,7 +79,7 @@ extension CoreBase {
         let least = max(
             Self.borrowingCounts.lowerBound, shards.count(coreCount: coreCount),
             queued.requests.count / 16)
-        return roundTrips >= least ? shards : nil
+        return inAnyCase || roundTrips >= least ? shards : nil
     }
 
     /// Borrowed shards serve nobody else, so a longer transaction locks only its keys.

@@ -78,16 +78,12 @@ package final class NodeContext: Sendable {
     let exitCode = Atomic<Int32>(0)
     // Written by all cores, and so kept apart from what every turn reads.
     let clientCount = PaddedCounter()
-    /// Clients that wait in a blocking command.
-    let waiterCount = PaddedCounter()
     private let clientIDs = PaddedCounter()
-    /// The Unix time at which a delayed `flush_all` is due; 0 if there is none.
-    package let flushDueMillis = Atomic<Int64>(0)
 
     init(
         coreCount: Int, identity: NodeIdentity, store: SettingsStore, sink: LogSink, corePorts: [UInt16],
         listeners: [Int32] = [], disk: any Disk = SystemDisk(), cluster: ClusterContext? = nil,
-        region: RegionContext? = nil
+        region: RegionContext? = nil, containerBytes: Int = .max
     ) {
         precondition(coreCount > 0 && coreCount <= Self.coresMax, "a node has 1 to 1024 cores")
         self.coreCount = coreCount
@@ -104,7 +100,7 @@ package final class NodeContext: Sendable {
         admin = SharedAdministration(store)
         renames = store.renames
         mail = MailGrid(coreCount: coreCount)
-        memory = NodeMemory(coreCount: coreCount)
+        memory = NodeMemory(coreCount: coreCount, containerBytes: containerBytes)
         placement = NodePlacement(coreCount: coreCount)
         multiWrites = MultiWrites(coreCount: coreCount)
         cores = (0..<coreCount).map { _ in CorePanel() }

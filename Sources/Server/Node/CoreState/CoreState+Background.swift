@@ -45,6 +45,7 @@ extension CoreState {
         reviewReserve()
         evictClients()
         clients.bufferPool.trim()
+        clients.requestBuffers.trim()
         clients.trimConnections()
         own.shard.giveBackUnused()
         if scripting.suspended == nil { scripting.code.freeFlushed() }
@@ -74,7 +75,7 @@ extension CoreState {
     /// remember to announce its work.
     private var hasWorkLeft: Bool {
         if base.background.isBehind || !base.outbox.isEmpty || base.slice.hasLeftWork { return true }
-        if !clients.resumeList.isEmpty { return true }
+        if !clients.resumeList.isEmpty || !own.blocks.served.isEmpty { return true }
         if !clients.flushList.isEmpty || !clients.closeList.isEmpty || !clients.receiveList.isEmpty
             || !links.queued.isEmpty
         {

@@ -28,7 +28,8 @@ package struct NodeHandle: Sendable {
         do { region = try RegionContext.open(settings) } catch { throw Failure(message: error.message) }
         context = NodeContext(
             coreCount: coreCount, identity: .new(coreCount: coreCount), store: store, sink: sink,
-            corePorts: corePorts, listeners: listeners, cluster: cluster, region: region)
+            corePorts: corePorts, listeners: listeners, cluster: cluster, region: region,
+            containerBytes: Int(clamping: ControlGroups.current.memoryBytes ?? .max))
     }
 
     /// Why `init` would fail, apart from writing nodes.conf. Changes no file.
@@ -91,6 +92,11 @@ package struct NodeHandle: Sendable {
     }
 
     package func reloadCertificates() { context.reloadCertificates() }
+
+    /// `tls-auto-reload-interval`
+    package var certificateReloadSeconds: UInt64 {
+        context.configuration.withLock { $0.integer("tls-auto-reload-interval") }
+    }
 
     package var ownsSlots: Bool { context.ownsSlots }
 

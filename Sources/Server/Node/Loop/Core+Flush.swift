@@ -8,6 +8,11 @@ extension Core where Ring: ~Copyable {
     mutating func flush() {
         state.base.slice.timer.enter(.replies)
         state.prepareMail()
+        if !state.own.blocks.served.isEmpty {
+            // Whoever learns of the writes from another core must have their invalidations by then.
+            if state.own.shard.observation.tracking.hasClients { wakePeers() }
+            state.countDownBlocks()
+        }
         if state.base.active.contains(.replication) {
             state.base.slice.timer.enter(.replication)
             flushFeeds()
@@ -42,7 +47,7 @@ extension Core where Ring: ~Copyable {
             return state.closeIfDone(index)
         }
         let flags = state.clients.connections[index].flags
-        guard flags.isDisjoint(with: [.sending, .closing, .primaryLink, .awaitsReplicas]),
+        guard flags.isDisjoint(with: [.sending, .closing, .primaryLink, .awaitsReplicas, .awaitsSnapshot]),
             flags.contains(.open)
         else { return }
         guard !state.clients.connections[index].reply.buffer.isEmpty else {

@@ -47,7 +47,6 @@ extension Core where Ring: ~Copyable {
             state.drainOlderMail()
             state.drainMail()
         }
-        state.beginWave()
         state.base.slice.timer.enter(.receive)
         receive()
         executeBatch()

@@ -70,18 +70,24 @@ extension ShardOwner {
         return holder
     }
 
-    /// A slice of active expiry while steps hold keys. The DEL of a held key goes into its holder's block.
-    mutating func expireBesideLocks(at time: UnixMillis, atMost count: Int, _ base: borrowing CoreBase) -> Int
-    {
-        effects.noteRemovals(of: &shard, at: base.now)
-        let reclaimed = shard.expire(at: time, atMost: count)
-        var removals: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
+    typealias Removal = (database: DatabaseIndex, key: [UInt8], field: [UInt8]?)
+
+    mutating func takeRemovals() -> [Removal] {
+        var removals: [Removal] = []
         shard.takeRemovals {
             removals.append(($0, $1.copied(), nil))
         } fields: {
             removals.append(($0, $1.copied(), $2.copied()))
         }
-        for (database, key, field) in removals {
+        return removals
+    }
+
+    /// A slice of active expiry while keys are held or marked. The DEL of a held key goes into its holder's block.
+    mutating func expireBesideLocks(at time: UnixMillis, atMost count: Int, _ base: borrowing CoreBase) -> Int
+    {
+        effects.noteRemovals(of: &shard, at: base.now)
+        let reclaimed = shard.expire(at: time, atMost: count)
+        for (database, key, field) in takeRemovals() where !addToBlock((database, key, field), base) {
             let holder = locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
             if let holder, holder.work.relay != nil {
                 holder.part(of: base.id).expired.append((database, key, field))

@@ -48,11 +48,13 @@ extension ShardOwner {
     mutating func expireBetweenSteps(_ base: borrowing CoreBase) {
         guard expiresActively(base), shard.isDue(at: timeToExpire(base)) else { return }
         _ = shard.expire(at: timeToExpire(base), atMost: BackgroundState.expiriesPerSlice)
+        recordRemovals(base)
     }
 
     /// A slice of expiry for a write that needs room. Returns whether there is more.
     mutating func reclaimExpired(_ base: borrowing CoreBase) -> Bool {
-        guard expiresActively(base), locks.isIdle, shard.isDue(at: base.now) else { return false }
+        guard expiresActively(base), !locks.hasSteps, shard.isDue(at: base.now) else { return false }
+        defer { recordRemovals(base) }
         return shard.expire(at: base.now, atMost: BackgroundState.expiriesPerSlice)
             >= BackgroundState.expiriesPerSlice
     }

@@ -14,16 +14,19 @@ extension ShardOwner {
             || base.tuning.maxMemory > 0 && (pressure(base).isOver || memory.hasGrown(shard))
     }
 
-    /// A limit is passed, or would be with the value that a request brings.
+    /// A limit is passed, or may be too small for the value that a request brings.
     @inline(__always)
     func isOverMemory(with command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase) -> Bool {
         isOverMemory(base)
-            || arguments.bytes.byteCount > Self.largeBytes / 128
-                && (isTooLarge(command, arguments, base) || arguments.bytes.byteCount > shard.entryBytesSure)
+            || arguments.bytes.byteCount > Self.surelyFittingBytes
+                && (base.tuning.maxMemory > 0 && exceedsNode(command, arguments, base)
+                    || arguments.bytes.byteCount > shard.entryBytesSure)
     }
 
-    /// Smaller values are let in to the last. A compressed one takes more than a 128th of its size.
+    /// No `maxmemory` is too small for a value of this size.
     private static var largeBytes: Int { 64 << 10 }
+    /// The same for a request, in which a compressed value takes more than a 128th of its size.
+    static var surelyFittingBytes: Int { largeBytes / 128 }
 
     /// The groups with limits that a command may add data to.
     func groupsWritten(by command: CommandID, _ arguments: Arguments) -> [Int] {
@@ -32,27 +35,25 @@ extension ShardOwner {
             of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
     }
 
-    /// The group that gets all the data that a command adds, if there is one.
-    func soleGroupWritten(by command: CommandID, _ arguments: Arguments) -> Int? {
-        guard memory.groups.areEnforced else { return nil }
-        return memory.groups.soleGroup(of: command.grownKeyIndices(in: arguments), in: arguments, on: shard)
+    /// What a request asks of the limits.
+    func pendingWrite(
+        _ kind: WriteKind, of command: CommandID, _ arguments: Arguments, keys: Int = 1
+    ) -> PendingWrite {
+        let bytes = arguments.byteCount + (kind.mayWait ? command.unpackedBytes(in: arguments) : 0)
+        var write = PendingWrite(kind, bytes: PendingWrite.bytesBrought(byteCount: bytes, keys: keys))
+        guard memory.groups.areEnforced else { return write }
+        let grown = command.grownKeyIndices(in: arguments)
+        write.groups = memory.groups.limitedGroups(of: grown, in: arguments, on: shard)
+        let later = !kind.mayWait ? kind : mayOutgrowRequest(command, arguments) ? .unbounded : .asSent
+        write.payer = memory.groups.soleGroup(of: grown, in: arguments, on: shard).map { ($0, later) }
+        return write
     }
 
-    /// Whether a value can never fit. It would keep all later writes out, or cost every other key and then go itself.
-    @inline(never)
-    func isTooLarge(_ command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase) -> Bool {
-        guard base.tuning.maxMemory > 0 else { return false }
-        let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
-        guard bytes > Self.largeBytes else { return false }
-        if base.tuning.eviction.policy == .noEviction {
-            return pressure(base).used + bytes > base.tuning.maxMemory
-        }
-        let reserved = memory.groups.reservedBytes(besides: groupsWritten(by: command, arguments), on: shard)
-        return bytes > Thresholds(max(1, base.tuning.maxMemory - reserved)).largestValue
-    }
-
-    /// The same for a key group, as far as the request shows it. The shard refuses what gets so large in another way.
-    func refusalOfOversized(_ command: CommandID, _ arguments: Arguments) -> String? {
+    /// A limit that could never hold a value, as far as the request shows it. The shard refuses what gets so large in another way.
+    func tooSmallLimit(for command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase)
+        -> KeyScope?
+    {
+        if base.tuning.maxMemory > 0, exceedsNode(command, arguments, base) { return .all }
         guard memory.groups.areEnforced else { return nil }
         let keys = command.grownKeyIndices(in: arguments)
         let hasPairs = command == .mset || command == .msetnx || command == .msetex
@@ -61,11 +62,20 @@ extension ShardOwner {
                 hasPairs
                 ? arguments[key].byteCount + arguments[key + 1].byteCount
                 : arguments.byteCount + command.unpackedBytes(in: arguments)
-            if let error = memory.groups.refusal(ofValue: bytes, key: arguments[key], on: shard) {
-                return error
+            if shard.isOversized(bytes, key: arguments[key]) {
+                return .group(shard.keyGroup(of: arguments[key]))
             }
         }
         return nil
+    }
+
+    @inline(never)
+    private func exceedsNode(_ command: CommandID, _ arguments: Arguments, _ base: borrowing CoreBase) -> Bool
+    {
+        let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
+        guard bytes > Self.largeBytes else { return false }
+        let reserved = memory.groups.reservedBytes(besides: groupsWritten(by: command, arguments), on: shard)
+        return bytes > Thresholds(max(1, base.tuning.maxMemory - reserved)).largestValue
     }
 
     /// The error for a script's first write if one of its groups is full for good.
@@ -77,7 +87,7 @@ extension ShardOwner {
             if memory.verdict(for: .unbounded, above: .group(group), hasEvicted: isJudged, on: shard)
                 == .refuse
             {
-                return memory.groups.refusalOfFull(group)
+                return error(for: MemoryRefusal(by: .group(group)))
             }
         }
         return nil
@@ -104,7 +114,10 @@ extension ShardOwner {
         var groups: [Int] = []
         for index in requests {
             let request = body.requests[index]
-            guard base.commands.profile(of: request.command).flags.contains(.denyOOM) else { continue }
+            guard
+                base.commands.profile(of: request.command).deniesOOM(
+                    request.command, body.arguments(of: request))
+            else { continue }
             for group in groupsWritten(by: request.command, body.arguments(of: request))
             where !groups.contains(group) {
                 groups.append(group)
@@ -114,11 +127,11 @@ extension ShardOwner {
     }
 
     func error(for refusal: MemoryRefusal) -> String {
-        if case .groupIsFull(let group) = refusal {
-            memory.groups.refusalOfFull(group)
-        } else {
-            "\(Refusal.outOfMemory)"
-        }
+        guard case .group(let group) = refusal.limit else { return "\(Refusal.outOfMemory)" }
+        let name = memory.groups.rules[group].name
+        return refusal.isHopeless
+            ? "OOM the value is larger than the 'max' of key group '\(name)'."
+            : "OOM command not allowed when key group '\(name)' uses more than its 'max'."
     }
 
     mutating func resultWindow(after result: RelayWork.Result, of batch: borrowing RelayBatch) -> Int {
@@ -140,10 +153,16 @@ extension ShardOwner {
     }
 
     static func storeRequest(_ command: CommandID, _ arguments: Arguments) -> ItemRequest? {
-        guard command == .mcstore, arguments.storesItem,
-            let verb = ItemVerb(arguments[2])
-        else { return nil }
-        return try? ItemRequest(verb, options: arguments[3])
+        guard command == .mcstore, arguments.cameAsItemStore, let verb = ItemVerb(arguments[2]) else {
+            return nil
+        }
+        return try? ItemRequest(
+            verb, options: arguments.count > 3 ? arguments[3] : arguments[2].extracting(0..<0))
+    }
+
+    /// A Memcached request that has something to do without memory goes to its shard as this command when a limit refuses it.
+    static func commandOfRefused(_ command: CommandID, _ arguments: Arguments) -> CommandID? {
+        storeRequest(command, arguments)?.runsWithoutMemory == true ? .mcalter : nil
     }
 
     static func extendsItem(_ command: CommandID, _ arguments: Arguments) -> Bool {

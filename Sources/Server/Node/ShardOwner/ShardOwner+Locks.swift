@@ -28,7 +28,7 @@ extension ShardOwner {
         var list = borrowKeys()
         defer { giveBack(&list) }
         let hasKeys = listLockKeys(of: body.group(at: index), in: body, WatchList(), to: &list, base)
-        guard locks.areLocked(hasKeys ? list : nil) else { return false }
+        guard locks.mustQueue(hasKeys ? list : nil) else { return false }
         setAside(at: index, &body, of: origin, hasKeys ? list : nil, &base)
         return true
     }
@@ -43,6 +43,7 @@ extension ShardOwner {
             single.expiryPin = base.expiryPins.begin(at: base.now, isFenced: true)
         }
         single.body.take(index, from: &body)
+        single.block = beginStay()
         setAside(single, keys, &base)
     }
 
@@ -76,9 +77,14 @@ extension ShardOwner {
     /// Has a request wait for its keys.
     mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?, _ base: inout CoreBase) {
         single.mark = base.expiryPins.mark
-        // In strict order the request waits for the whole shard, so that a later request for another key cannot overtake it.
-        locks.wait(single, for: base.tuning.hasStrictOrder ? nil : keys)
+        queue(single, for: keys)
         base.statistics.counters.requestsDelayedByCalls += 1
+    }
+
+    mutating func queue(_ single: HopBatch, for keys: [Locks.Key]?) {
+        blocks.arrivals += 1
+        single.arrival = blocks.arrivals
+        locks.wait(single, for: keys)
     }
 
     /// Appends the keys of a request that runs on this shard alone. Returns false if it needs every key.

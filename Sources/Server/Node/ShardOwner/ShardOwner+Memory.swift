@@ -15,12 +15,12 @@ extension ShardOwner {
         )
         guard base.tuning.maxMemory > 0 || memory.groups.isInUse else { return nil }
         memory.readTotals()
-        followExcess(base)
         let pace = evictionPace(mode, base)
         if memory.groups.isInUse {
             let own = memory.groups.areEnforced ? pace : nil
             let isPaused = mode.isPaused && memory.groups.areEnforced
             memory.tendGroups(on: &shard, locks: locks, pace: own, isPaused: isPaused, at: base.moment)
+            recordRemovals(base)
         }
         if base.tuning.maxMemory > 0, let pace { return pace }
         if !mode.isPaused { memory.excuseGrowth(of: shard) }
@@ -33,15 +33,6 @@ extension ShardOwner {
         memory.compactIfDue(&shard, at: base.instant)
         memory.publish(shard)
         performMemoryActions(&base)
-    }
-
-    @inline(__always)
-    private mutating func followExcess(_ base: borrowing CoreBase) {
-        let pressure = pressure(base)
-        shard.refusesFieldDeadlines =
-            pressure.isOver && pressure.limit > 0
-            && pressure.used - pressure.limit > Thresholds(pressure.limit).excessByFieldDeadlines
-            && !memory.hasKeysToEvict(in: .all, with: shard)
     }
 
     /// As in Redis, data is loaded whole and evicted afterwards. And while clients are paused, no key changes.
@@ -62,7 +53,6 @@ extension ShardOwner {
 
     mutating func applyMemorySettings(_ mode: NodeMode, _ base: inout CoreBase) {
         memory.apply(memorySettings(mode, base), on: &shard, at: base.instant)
-        followExcess(base)
         performMemoryActions(&base)
     }
 
@@ -96,13 +86,10 @@ extension ShardOwner {
         _ write: PendingWrite, in scope: KeyScope, marks: inout WaitingWrites.Marks, _ base: inout CoreBase
     ) -> WriteVerdict {
         var write = write
-        let bytesToFit = write.bytesToFit
-        guard isOverLimit(of: scope, with: bytesToFit, base) else { return .go }
-        if !write.hasExpiredKeys, bytesToFit > 0 || write.kind == .copy,
-            compression.requestRoom(bytesToFit, at: base.instant)
-        {
+        guard isOverLimit(of: scope, base) else { return .go }
+        if !write.hasExpiredKeys, write.kind.isCopy, compression.requestRoom() {
             base.tellAllCores { state in
-                state.own.compression.expectWrite(of: bytesToFit, at: state.base.instant)
+                state.own.compression.expectWrite()
                 state.base.active.insert(.compression)
             }
         }
@@ -116,15 +103,14 @@ extension ShardOwner {
         return memory.admit(write, in: scope, marks: &marks, on: &shard, locks: locks, at: base.moment)
     }
 
-    mutating func isOverLimit(of scope: KeyScope, with bytes: Int, _ base: borrowing CoreBase) -> Bool {
+    mutating func isOverLimit(of scope: KeyScope, _ base: borrowing CoreBase) -> Bool {
         memory.followGrowth(of: shard)
         // What other cores have freed within this turn decides over a refusal.
         if scope == .all, base.coreCount > 1, base.tuning.eviction.policy == .noEviction {
             memory.readTotals()
         }
         guard case .group(let group) = scope else {
-            return base.tuning.maxMemory > 0
-                && (pressure(base).isOver || pressure(base).used + bytes > base.tuning.maxMemory)
+            return base.tuning.maxMemory > 0 && pressure(base).isOver
         }
         return memory.review(group, on: &shard)
     }
@@ -150,6 +136,7 @@ extension ShardOwner {
     }
 
     mutating func performMemoryActions(_ base: inout CoreBase) {
+        recordRemovals(base)
         base.active.insert(.memory)
         while !memory.actions.isEmpty, let action = memory.actions.next() {
             guard case .request(let request) = action else {
@@ -179,6 +166,7 @@ extension ShardOwner {
         let use = CoreKeyGroups.NodeUse(
             bytes: pressure(base).used, clientBytes: memory.clientBytes * base.coreCount)
         keyGroups.run(on: &shard, use: use, at: base.moment)
+        recordRemovals(base)
     }
 
     mutating func applyKeyGroupSettings(_ mode: NodeMode, _ base: inout CoreBase) {

@@ -7,6 +7,10 @@ extension ShardOwner {
     @inline(__always)
     package var feedsAOF: Bool { journaling.audience.contains(.aof) }
 
+    /// Whether a write that leaves now may be recorded.
+    @inline(__always)
+    var expectsJournal: Bool { effects.isOn || journaling.startsExpected > 0 }
+
     /// Whether replicas receive this core's writes from now on. Call it in the body of an all-shard step.
     package mutating func setJournalsForReplicas(_ isOn: Bool, _ base: inout CoreBase) {
         setJournals(isOn, for: .replicas, &base)
@@ -54,9 +58,5 @@ extension ShardOwner {
         return feedsAOF
             && base.node.journal.endForAOF - base.node.aof.status.taken.load(ordering: .relaxed)
                 > Int64(base.tuning.log.backlogBytesMax)
-    }
-
-    package mutating func repeatFieldTTLs() {
-        (effects.repeatsFieldTTLs, journaling.spare.repeatsFieldTTLs) = (true, true)
     }
 }

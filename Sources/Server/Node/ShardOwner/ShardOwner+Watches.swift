@@ -2,12 +2,6 @@ import Commands
 
 // The watches on this shard.
 extension ShardOwner {
-    func isLocked(_ call: borrowing Call) -> Bool {
-        guard !locks.isIdle else { return false }
-        let keys = 1..<call.arguments.count
-        return keys.contains { locks.isLocked(hash: shard.hash(call.arguments[$0]).rawValue) }
-    }
-
     /// Nobody will ask whether these have changed: the shards need not remember them.
     mutating func endWatches(_ watched: WatchList, _ base: inout CoreBase) {
         for watch in watched.watches where watch.needsEnd {

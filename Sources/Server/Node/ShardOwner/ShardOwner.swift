@@ -16,6 +16,7 @@ package struct ShardOwner: ~Copyable {
     package var keyGroups: CoreKeyGroups
     /// Who may touch this shard's keys, and in which order.
     package internal(set) var locks = Locks()
+    var blocks = BlockState()
     /// See `borrowKeys`.
     var spareKeys: [Locks.Key] = []
     /// The lengths of the answers to the shares that are being served.

@@ -76,9 +76,7 @@ extension CoreState {
     mutating func performSlowLog(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
         -> Progress
     {
-        // The client's earlier commands have to be in the log, and may still be running on other cores.
         let isReport = call.command.onlyReports(call.arguments) && clients.mayReportInPipeline(index, base)
-        guard isReport || clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let settings = admin.currentSettings().parsed
         let parsed = SlowLogCommand.parse(
             subcommand, call.arguments, settings: settings, reply: &clients.connections[index].reply)
@@ -96,7 +94,6 @@ extension CoreState {
     mutating func performProfile(_ index: ConnectionIndex, _ subcommand: SubcommandID, _ call: borrowing Call)
         -> Progress
     {
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let (user, slots) = (clients.user(of: index, base), cluster.shardSlots)
         let command = ProfileCommand(
             subcommand, call.arguments, shared: base.node.admin, served: slots, at: base.now,

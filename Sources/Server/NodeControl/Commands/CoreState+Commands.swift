@@ -34,7 +34,7 @@ extension CoreState {
         case .time:
             let micros = clients.shownMicros(to: index, present: SystemClock.wallNanos / 1000)
             SmallCommands.time(micros: micros, reply: &clients.connections[index].reply)
-        case .mcflush: scheduleFlush(index, call)
+        case .mcflush: return scheduleFlush(index, call)
         case .mcstats: return memcachedStats(index, call)
         case .waitaof: return waitaof(index, call)
         case .bgrewriteaof: return bgrewriteaof(index)

@@ -32,15 +32,6 @@ extension CoreState {
         throws(ScriptError)
         -> Progress
     {
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
-        // A transaction has been admitted as a whole.
-        if FunctionLoader.addsCode(call.arguments), own.isOverMemory(base), !clients.isPrimaryLink(index),
-            !call.flags.contains(.holdsKeys)
-        {
-            if askLimit(for: PendingWrite(.request, bytes: call.arguments.byteCount)) == .refuse {
-                throw ScriptError("\(Refusal.outOfMemory)")
-            }
-        }
         let change = try functionLoader.change(for: call.arguments, isRepeated: clients.isPrimaryLink(index))
         if base.conditions.contains(.synchronous), let progress = holdReplyForReplicas(index, for: .function)
         {

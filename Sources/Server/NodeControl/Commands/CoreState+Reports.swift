@@ -19,7 +19,6 @@ extension CoreState {
     /// INFO
     mutating func info(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let sections = InfoSection.chosen(by: call.arguments)
-        if sections.contains(.replication), mayMissOwnWrites(index) { return stopUntilAnswered(index) }
         let endpoint = clients.endpoint(of: index, base)
         let corePorts = clients.corePorts(for: index, base)
         return answerWithReport(index, on: sections) { report, reply in
@@ -43,7 +42,6 @@ extension CoreState {
 
     /// MCSTATS [settings | items | slabs | reset]
     mutating func memcachedStats(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let group = call.arguments.count > 1 ? call.arguments[1].text : ""
         if call.arguments.count > 2, KeyListing.Format(rawValue: group) != nil {
             return listKeys(index, call)

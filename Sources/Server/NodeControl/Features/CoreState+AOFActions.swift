@@ -72,7 +72,7 @@ extension CoreState {
                 state.aof.historyRestored(in: state.circumstances, isExpiryHeld: state.own.shard.isReplaying)
                 state.performAOFActions()
             }
-        case .beginServing: beginServing()
+        case .beginServing: flushIfOverdue { $0.beginServing() }
         case .stopWithFailure: base.node.stopWithFailure()
         }
     }
@@ -136,8 +136,6 @@ extension CoreState {
             call.arguments, isFeeding: isFeeding, isReplica: isReplica,
             reply: &clients.connections[index].reply)
         guard let wanted = parsed else { return .goOn }
-        // The client's earlier commands may still be on their way to another core.
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         own.publishEffects(base)
         let (offset, end) = (base.node.journal.offset, base.node.journal.endForAOF)
         guard wanted.waits, !clients.connections[index].flags.contains(.executing) else {

@@ -70,13 +70,10 @@ extension CoreState {
         if ClusterQuery.answerAtOnce(subcommand, call.arguments, reply: &clients.connections[index].reply) {
             return .goOn
         }
-        // It must see the connection's earlier writes.
         let isReport = call.command.onlyReports(call.arguments) && clients.mayReportInPipeline(index, base)
-        let hasRoom =
-            isReport
-            ? clients.hasRoomForReport(index, isLarge: subcommand != .clusterCountKeysInSlot)
-            : clients.connections[index].order.isEmpty
-        guard hasRoom else { return stopUntilAnswered(index) }
+        guard clients.hasRoomForReport(index, isLarge: subcommand != .clusterCountKeysInSlot) else {
+            return stopUntilAnswered(index)
+        }
         let flags = clients.connections[index].flags
         if subcommand == .clusterSlotStats { return slotStatistics(index, call) }
         let query: ClusterQuery
@@ -111,7 +108,6 @@ extension CoreState {
 
     /// CLUSTERSCAN
     mutating func clusterScan(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let scan = ClusterScan(
             call.arguments, on: cluster, runID: base.node.identity.runID,
             reply: &clients.connections[index].reply)

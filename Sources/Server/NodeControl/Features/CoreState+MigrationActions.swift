@@ -22,7 +22,6 @@ extension CoreState {
 
     /// MIGRATE
     mutating func migrate(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let command: MigrateCommand
         do throws(MigrateCommand.Failure) { command = try MigrateCommand(call.arguments) } catch {
             clients.connections[index].reply.error(error.text)

@@ -38,6 +38,12 @@ extension CoreState {
     mutating func runPauseFeature() {
         if pause.isRequested, pauseTime >= pause.until { endPause() }
         if pause.isForTransaction { advanceNodeChange() }
+        if pause.isForFlush,
+            replication.isReplica || !base.node.persistence.isFlushOverdue(atMillis: base.now.rawValue)
+        {
+            pause.isForFlush = false
+            clients.letPausedGo()
+        }
     }
 
     /// The end is found by looking, so that no way out of a transaction can leave the node paused.

@@ -18,7 +18,6 @@ extension CoreState {
             configured.maxMemory = replication.configuredMaxMemory
             take(configured)
         case .setJournaling(let isOn): own.setJournalsForReplicas(isOn, &base)
-        case .repeatFieldTTLs: own.repeatFieldTTLs()
         case .setFailoverPause(let isOn): setFailoverPause(isOn)
         case .publishKeyCount: base.panel.keys.store(own.shard.keyCount, ordering: .relaxed)
         case .recordPrimary(let value): base.node.configuration.withLock { $0.assume("replicaof", value) }
@@ -78,7 +77,6 @@ extension CoreState {
             id: clients.connections[index].socket, number: clients.connections[index].id)
         client.options = clients.connections[index].identity?.replicaOptions ?? ReplicaOptions()
         client.isInTransaction = flags.contains(.executing)
-        client.awaitsReplies = !clients.connections[index].order.isEmpty
         client.isReplica = flags.contains(.replicaLink)
         client.isMonitorOrSubscriber = flags.contains(anyOf: [.monitor, .subscribed])
         setReplicationInputs()
@@ -100,7 +98,6 @@ extension CoreState {
     {
         switch outcome {
         case .done: break
-        case .retryAfterReplies: return stopUntilAnswered(index)
         case .configured(let options):
             var identity = clients.connections[index].identity ?? ConnectionIdentity()
             identity.replicaOptions = options
@@ -133,7 +130,6 @@ extension CoreState {
             }
             clients.connections[index].reply.integer(count)
         case .role:
-            if mayMissOwnWrites(index) { return stopUntilAnswered(index) }
             return report(for: index, from: [.first]) {
                 $0.replicationReport()
             } finish: { state, reports, reply in
@@ -151,11 +147,6 @@ extension CoreState {
         clients.connections[index].becomeReplicaLink()
         admin.reserve.keep(replica: client)
         withReplication { replication, _ in replication.openFeed(replica) }
-    }
-
-    /// Whether a client's earlier writes may still be on their way to other cores, so that an offset would not count them.
-    func mayMissOwnWrites(_ index: ConnectionIndex) -> Bool {
-        !clients.connections[index].order.isEmpty && !clients.mayReportInPipeline(index, base)
     }
 
     /// Its offset counts all writes that this core has run. The other cores publish theirs before they answer.

@@ -5,6 +5,7 @@ extension CoreState {
     mutating func answerOtherThreads() {
         stopIfAsked()
         reportIfAsked()
+        if base.id == .first { flushIfDue() }
     }
 
     mutating func startDueJobs() {
@@ -15,7 +16,8 @@ extension CoreState {
                 snapshots.logLoadProgress(at: base.moment)
             }
             snapshots.logSaveProgress(at: base.instant)
-            flushIfDue()
+            // An idle core sleeps until the next second. memcached flushes up to a second early too.
+            flushIfDue(within: 1000)
         }
     }
 

@@ -21,6 +21,7 @@ extension CoreState {
             performSnapshotActions()
             followCongestion()
         }
+        saveFlushes()
         if let ceiling = own.compression.loadCeiling(of: own.shard) {
             snapshots.continueLoading(
                 into: &own.shard, upTo: ceiling, stripeWidth: base.stripeWidth, at: base.now)
@@ -194,6 +195,7 @@ extension CoreState {
         case .endReload:
             beginServing()
             if let step = ordering.reloadStep.take() { letGo(of: step) }
+        case .releaseFlushReply(let client, let error): releaseFlushReply(of: client, error: error)
         case .setStopsAtOnce(let isOn): base.node.replication.stopsAtOnce.store(isOn, ordering: .relaxed)
         case .handOver: if cluster.isOn { tellBus(.depart) } else { endHandOver() }
         case .refuseClients: base.node.refuseClients()
@@ -223,6 +225,9 @@ extension CoreState {
         let libraries = base.node.scripting.libraries
         if let rewrite = job.rewrite { joinRewrite(rewrite, of: job) }
         let forReplicas = job.sync == nil ? [] : startFeeds()
-        job.notePoint(libraries: libraries, position: replication.positionFields(), forReplicas: forReplicas)
+        job.notePoint(
+            libraries: libraries,
+            flushDueMillis: base.node.persistence.flushDueMillis.load(ordering: .relaxed),
+            position: replication.positionFields(), forReplicas: forReplicas)
     }
 }

@@ -3,7 +3,9 @@ import Wire
 
 /// How the replies to a command's parts become one. An error from any part is the reply.
 enum ReplyMerge {
-    case first, sum, concatenate, union, random
+    case first, sum, concatenate, union
+    /// Pairs of a key and a number of keys: one of the keys, with the chance of its number. Without permission for a number, it is 1.
+    case draw
     /// Arrays of names and counts, with the same names.
     case sumByName
     /// The exception: an error is the reply only if all parts fail, and NOTBUSY only if all say it.
@@ -33,6 +35,7 @@ enum ReplyMerge {
             out.buffer.append(reply ?? [])
             return reply != nil
         }
+        if case .draw = self { return Self.writeDrawn(replies, into: &out) }
         if let error = replies.first(where: { $0.first == UInt8(ascii: "-") }) {
             out.buffer.append(error)
             return true
@@ -43,9 +46,7 @@ enum ReplyMerge {
         }
         guard let first = replies.first else { return false }
         switch self {
-        case .first, .fixed, .anySuccess, .custom: out.buffer.append(first)
-        case .random:
-            out.buffer.append(replies.filter { Self.value($0[...]) != .null }.randomElement() ?? first)
+        case .first, .fixed, .anySuccess, .custom, .draw: out.buffer.append(first)
         case .sum: return Self.writeSum(replies.map { $0[...] }, into: &out)
         case .statistics(let own):
             var nodes: [StatLines] = []
@@ -80,6 +81,22 @@ enum ReplyMerge {
                 out.buffer.append(item)
             }
         }
+        return true
+    }
+
+    private static func writeDrawn(_ replies: [[UInt8]], into out: inout ReplyWriter) -> Bool {
+        guard var choice = replies.first else { return false }
+        var total: Int64 = 0
+        for index in stride(from: 0, to: replies.count - 1, by: 2) where !isError(choice) {
+            guard value(replies[index][...]) != .null else { continue }
+            let weight =
+                if case .integer(let count)? = value(replies[index + 1][...]) { max(1, count) } else {
+                    1 as Int64
+                }
+            total += weight
+            if isError(replies[index]) || .random(in: 0..<total) < weight { choice = replies[index] }
+        }
+        out.buffer.append(choice)
         return true
     }
 

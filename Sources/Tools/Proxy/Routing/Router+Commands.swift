@@ -165,7 +165,7 @@ extension Router {
         case .everyShard(.cursor): return scan(arguments, access, of: client)
         case .everyShard(.sum): return broadcast(arguments, spec, .sum, of: client)
         case .everyShard(.concatenate): return broadcast(arguments, spec, .concatenate, of: client)
-        case .everyShard(.draw): return broadcast(arguments, spec, .random, of: client)
+        case .everyShard(.draw): return broadcast(arguments, spec, .draw, of: client)
         case .everyShard(.ok): return broadcast(arguments, spec, .first, of: client)
         // Its number of keys is wrong, which any node can say.
         case .multiKey where slots.isEmpty:
@@ -270,8 +270,15 @@ extension Router {
             let part = makeRequest(for: client)
             part.command.append(command: arguments)
             part.state.isRepeatable = !spec.flags.contains(.write)
+            // The reply may wait for a snapshot, and so would all replies behind it.
+            part.state.needsOwnConnection = spec.id == .mcflush || spec.id == .flushall
             part.details.node = node
             parts.append(part)
+            guard case .draw = merge else { continue }
+            let count = makeRequest(for: client)
+            count.command.append("*1\r\n$6\r\nDBSIZE\r\n" as StaticString)
+            (count.state.isRepeatable, count.details.node) = (true, node)
+            parts.append(count)
         }
         start(parts, merge, .everything, of: client)
         return true

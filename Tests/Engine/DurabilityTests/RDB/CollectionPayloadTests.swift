@@ -94,7 +94,7 @@ import Wire
                 continue
             }
             var payload = ByteBuffer()
-            DumpPayload.append(shard.view(of: id), compressing: true, to: &payload)
+            DumpPayload.append(shard.view(of: id), in: .redis, compressing: true, to: &payload)
             let back = DumpPayload.collection(in: payload.bytes)
             #expect(text(back)?.sorted() == text(image)?.sorted())
             stored += 1

@@ -70,11 +70,11 @@ struct ShardScanTests {
     @Test func randomEntriesCoverTheKeys() {
         var shard = makeShard()
         var dice = Dice(seed: 11)
-        #expect(shard.randomEntry(in: db0, at: start, random: dice.next()) == nil)
+        #expect(shard.drawAtOnce(at: start, random: dice.next()) == nil)
         for number in 0..<1_000 { shard.set(bytes("key:\(number)"), bytes("v")) }
         var times: [[UInt8]: Int] = [:]
         for _ in 0..<50_000 {
-            guard let id = shard.randomEntry(in: db0, at: start, random: dice.next()) else { continue }
+            guard let id = shard.drawAtOnce(at: start, random: dice.next()) else { continue }
             times[array(shard.key(of: id)), default: 0] += 1
         }
         #expect(times.count == 1_000)
@@ -83,10 +83,16 @@ struct ShardScanTests {
 
     @Test func randomEntryPassesOverWhatIsOver() {
         var shard = makeShard()
-        for number in 0..<50 { shard.set(bytes("over:\(number)"), bytes("v"), expiry: .at(start + 10)) }
+        for number in 0..<5_000 { shard.set(bytes("over:\(number)"), bytes("v"), expiry: .at(start + 10)) }
         shard.set(bytes("stays"), bytes("v"))
         var dice = Dice(seed: 12)
-        let id = shard.randomEntry(in: db0, at: start + 1_000, random: dice.next())
+        let id = shard.drawAtOnce(at: start + 1_000, random: dice.next())
         #expect(id.map { array(shard.key(of: $0)) } == bytes("stays"))
+    }
+}
+
+extension Shard {
+    fileprivate mutating func drawAtOnce(at now: UnixMillis, random: UInt64) -> EntryID? {
+        if case .found(let id) = draw(in: db0, at: now, random: random, mayPause: false) { id } else { nil }
     }
 }

@@ -159,13 +159,13 @@ struct ShardWatchTests {
         #expect(shard.absences.isEmpty)
     }
 
-    @Test func tooManyAreForgotten() {
+    @Test func noneIsForgottenAmongMany() {
         var shard = makeShard()
         let state = watch(&shard)
         for number in 0..<70_000 {
             let name = bytes("absent:\(number)")
             _ = shard.watch(name.raw, shard.hash(name.raw), in: db0, at: start)
         }
-        #expect(hasChanged(&shard, since: state))
+        #expect(!hasChanged(&shard, since: state))
     }
 }

@@ -4,27 +4,21 @@ import Testing
 
 /// The pure decisions of the request path, each as a table.
 @Suite struct DecisionTests {
-    @Test func whereAndWhenAScriptRuns() {
-        let table: [(ScriptPlan.Facts, sharesKeys: Bool, ScriptPlan.Place, ScriptPlan.Start, alone: Bool)] = [
-            (.init(), true, .owner, .now, false),
-            (.init(awaitsReplies: true), false, .owner, .behindFence, false),
-            (.init(awaitsReplies: true), true, .owner, .afterReplies, false),
-            (.init(mayPublish: true), false, .owner, .now, true),
-            (.init(checksKeys: true, awaitsReplies: true), false, .owner, .afterReplies, true),
-            (.init(spansCores: true), false, .ownerWithLocks, .now, true),
-            (.init(spansCores: true, awaitsReplies: true), false, .ownerWithLocks, .afterReplies, true),
-            (.init(spansCores: true, mayBorrowShards: true), false, .exclusiveStep, .now, true),
-            (
-                .init(spansCores: true, mayBorrowShards: true, checksKeys: true), false, .ownerWithLocks,
-                .now, true
-            ),
-            (.init(fitsOpenStep: true, mayBorrowShards: true), false, .exclusiveStep, .now, true),
-            (.init(fitsOpenStep: true, awaitsReplies: true), false, .owner, .behindFence, false),
-            (.init(isInTransaction: true, fitsOpenStep: true), false, .transaction, .now, true),
+    @Test func whereAScriptRuns() {
+        let table: [(ScriptPlan.Facts, ScriptPlan.Place, alone: Bool)] = [
+            (.init(), .owner, false),
+            (.init(awaitsReplies: true), .owner, false),
+            (.init(mayPublish: true), .owner, true),
+            (.init(checksKeys: true, awaitsReplies: true), .owner, true),
+            (.init(spansCores: true), .ownerWithLocks, true),
+            (.init(spansCores: true, mayBorrowShards: true), .exclusiveStep, true),
+            (.init(spansCores: true, mayBorrowShards: true, checksKeys: true), .ownerWithLocks, true),
+            (.init(fitsOpenStep: true, mayBorrowShards: true), .exclusiveStep, true),
+            (.init(fitsOpenStep: true, awaitsReplies: true), .owner, false),
+            (.init(isInTransaction: true, fitsOpenStep: true), .transaction, true),
         ]
-        for (facts, sharesKeys, place, start, alone) in table {
-            let plan = ScriptPlan.choose(facts) { sharesKeys }
-            #expect(plan == ScriptPlan(place: place, start: start, goesAlone: alone), "\(facts)")
+        for (facts, place, alone) in table {
+            #expect(ScriptPlan.choose(facts) == ScriptPlan(place: place, goesAlone: alone), "\(facts)")
         }
     }
 
@@ -40,22 +34,6 @@ import Testing
             (.init(isDivisible: true, isFromPrimary: true, isLong: true), .divided),
         ]
         for (facts, plan) in table { #expect(ExecPlan.choose(facts) == plan, "\(facts)") }
-    }
-
-    @Test func howADividedTransactionTravels() {
-        let table: [(DividedRoute.Facts, DividedRoute)] = [
-            (.init(owners: .several), .inWave),
-            (.init(owners: .several, canAbort: true), .alone),
-            (.init(owners: .several, fitsWave: false), .alone),
-            (.init(owners: .thisCore), .inWave),
-            (.init(owners: .thisCore, awaitsLocksHere: true), .direct),
-            (.init(owners: .thisCore, fitsWave: false), .alone),
-            (.init(owners: .anotherCore, canAbort: true), .inWave),
-            (.init(owners: .anotherCore, fitsWave: false), .direct),
-            (.init(owners: .anotherCore, isBehindSteps: true, isLocking: true), .inWave),
-            (.init(owners: .anotherCore, isBehindSteps: true, isLocking: true, canAbort: true), .alone),
-        ]
-        for (facts, route) in table { #expect(DividedRoute.choose(facts) == route, "\(facts)") }
     }
 
     @Test func whatBecomesOfInputThatPilesUp() {
@@ -85,24 +63,21 @@ import Testing
     }
 
     @Test func howAProtectedReadIsRouted() {
-        let table: [(Connection.Flags, here: Bool, single: Bool, shares: Bool, fills: Bool, ProtectedRead)] =
-            [
-                ([], true, true, false, true, .marked),
-                ([], true, true, false, false, .plain),
-                ([], true, false, false, false, .keyByKey),
-                ([], false, true, true, true, .afterReplies),
-                (.inWave, true, true, false, true, .afterReplies),
-                (.inWave, false, true, false, true, .marked),
-                (.executing, true, true, true, true, .plain),
-                (.replyOff, true, true, false, true, .plain),
-                (.shared, true, true, false, true, .plain),
-                ([.shared, .takesMissReports], true, true, false, true, .marked),
-            ]
+        let table: [(Connection.Flags, single: Bool, shares: Bool, fills: Bool, ProtectedRead)] = [
+            ([], true, false, true, .marked),
+            ([], true, false, false, .plain),
+            ([], false, false, false, .keyByKey),
+            ([], true, true, true, .afterReplies),
+            (.inWave, true, false, true, .marked),
+            (.executing, true, true, true, .plain),
+            (.replyOff, true, false, true, .plain),
+            (.shared, true, false, true, .plain),
+            ([.shared, .takesMissReports], true, false, true, .marked),
+        ]
         for row in table {
             let way = ProtectedRead.choose(
-                row.0, isHere: row.here, isSingle: row.single, sharesKeys: { row.shares },
-                mayHaveToFill: { row.fills })
-            #expect(way == row.5, "\(row)")
+                row.0, isSingle: row.single, sharesKeys: { row.shares }, mayHaveToFill: { row.fills })
+            #expect(way == row.4, "\(row)")
         }
     }
 }

@@ -126,8 +126,19 @@ import Testing
         let sender = Member(1, grid)
         sender.announce(1, to: [2, 3])
         sender.completeFence()
-        #expect(grid.inboxes[0].isEmpty && grid.inboxes[0].clock == 0)
-        #expect(!grid.inboxes[2].isEmpty && grid.inboxes[2].clock == 1)
+        #expect(grid.inboxes[0].isEmpty && !grid.inboxes[2].isEmpty)
+    }
+
+    @Test func theFirstTimeThatIsDrawnForASealedFenceHolds() throws {
+        let (clock, stalled, other) = (FenceClock(), Fence(), Fence())
+        #expect(stalled.time(from: clock) == nil)
+        other.seal()
+        let earlier = try #require(other.time(from: clock))
+        stalled.seal()
+        let time = try #require(stalled.time(from: clock))
+        #expect(time > earlier)
+        clock.raise(toMillis: 5)
+        #expect(stalled.time(from: clock) == time && clock.draw() > Fence.time(atMillis: 5))
     }
 
     /// Senders are interrupted between any two envelopes, and before their fence.

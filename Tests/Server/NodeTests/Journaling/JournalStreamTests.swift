@@ -14,12 +14,14 @@ import Wire
     static let seeds: ClosedRange<UInt64> = 1...(isLong ? 600 : 12)
     private static let isLong = unsafe getenv("CORONET_LONG").map { unsafe String(cString: $0) } == "1"
 
-    private struct Publisher {
+    struct Publisher {
         let harness: NodeHarness
         let cursor: Journal.Cursor
 
-        init(seed: UInt64 = 1, cores: Int = 2) throws {
-            harness = try NodeHarness(seed: seed, cores: cores) { $0.allowsDebug = .yes }
+        init(seed: UInt64 = 1, cores: Int = 2, keepsOrder: Bool = false) throws {
+            harness = try NodeHarness(seed: seed, cores: cores, cutsStreams: !keepsOrder) {
+                ($0.allowsDebug, $0.hasStrictOrder) = (.yes, keepsOrder)
+            }
             cursor = harness.node.journal.openCursor(for: .replicas).cursor
             harness.beginStep { $0.own.setJournalsForReplicas(true, &$0.base) }
             harness.settle()
@@ -52,9 +54,12 @@ import Wire
         let node = try Publisher(cores: cores)
         let peer = node.harness.connect(core: 0)
         for (sent, published) in [
-            ("MSET a 1 b 2", "select 0, MSET a 1 b 2"),
+            (
+                "MSET a 1 b 2",
+                cores == 1 ? "select 0, MSET a 1 b 2" : "select 0, multi, MSET b 2, MSET a 1, exec"
+            ),
             ("RENAME a b", cores == 1 ? "RENAME a b" : "multi, SET b 1, DEL a, exec"),
-            ("DEL a b", "DEL a b"),
+            ("DEL a b", cores == 1 ? "DEL a b" : "DEL b"),
             ("DEL a b, FLUSHALL wrong, MULTI, GET a, GET b, EXEC", ""),
             ("MULTI, INCR a, GET b, EXEC", "INCR a"),
             ("MULTI, INCR a, INCR d, EXEC", "multi, INCR a, INCR d, exec"),

@@ -57,6 +57,19 @@ import Testing
         }
     }
 
+    /// Only a write that needs locks waits for the replies before it.
+    @Test(arguments: RequestKinds.flowing.filter { !RequestKinds.locking.contains($0) })
+    func withAJournal(first: String) throws {
+        let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false) {
+            $0.hasStrictOrder = true
+        }
+        node.beginStep { $0.own.setJournalsForReplicas(true, &$0.base) }
+        let client = warmClient(of: node)
+        for second in RequestKinds.flowing where !RequestKinds.locking.contains(second) {
+            #expect(growth([first, second], client, node) < Self.allowance, "\(first) | \(second)")
+        }
+    }
+
     @Test(arguments: ["GET a", "MGET a b", "MSET a n b n", "MULTI; INCR a; SET b n; RPUSH l n; EXEC"])
     func aCountOfAllKeysFlowsAmongWaves(other: String) throws {
         let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false)

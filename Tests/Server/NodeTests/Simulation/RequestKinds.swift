@@ -11,6 +11,9 @@ enum RequestKinds {
         "EVAL return(redis.call('incr',KEYS[1])) 1 a", "MULTI; SET a n; MSET a n b n; EXEC",
     ]
 
+    /// Those of them that are steps.
+    static let locking = ["RENAME a b", "LMOVE l m LEFT RIGHT", "SINTERCARD 2 s t", "MSETNX a n b n c n"]
+
     /// They make the connection wait, for the reason given.
     static let waiting = [
         "BLPOP l m 0.01": "whether it blocks decides whether the next request may run",
@@ -21,7 +24,7 @@ enum RequestKinds {
         "EVAL return(redis.call('publish','news',1)) 1 a": "the script's messages keep their place",
         "RENAME a b; DBSIZE": "it concerns every key, so it waits for the client's steps",
         "SCAN 0 MATCH none COUNT 1000": "it asks one shard after the other",
-        "CLIENT GETNAME": "it uses the connection's state",
+        "CLIENT TRACKINGINFO": "it shows what the earlier requests have left",
     ]
 
     /// - Parameter key: the name for a letter.

@@ -6,7 +6,8 @@ import Wire
 @testable import Node
 @testable import Reactor
 
-/// Judges whether a copy of the data is a state of the history: it has a prefix of each key's versions, and all or nothing of a request.
+/// Judges whether a copy of the data is a state of the history: it has a prefix of each key's versions, all or nothing of a request,
+/// and under strict order a prefix of each connection's writes.
 struct CopyJudge {
     private let reference: Reference
     private let name: String
@@ -52,6 +53,8 @@ struct CopyJudge {
                 for sibling in version.request?.versions ?? [] where sibling.place != place {
                     open.append((sibling.place, sibling.version, version.request))
                 }
+                let earlier = version.request.flatMap { reference.earlierWrites[ObjectIdentifier($0)] }
+                open += (earlier?.versions ?? []).map { ($0.place, $0.version, earlier) }
             }
         }
     }

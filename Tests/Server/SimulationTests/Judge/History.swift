@@ -40,8 +40,6 @@ final class History {
     private var events = 0
     /// The request of the latest command. That command runs until its cost has been paid.
     private var running: Request?
-    /// If that command has lost its client's spelling on the way to a shard, as RANDOMKEY does: the oldest request that it can belong to.
-    private var possibleSender: Request?
 
     /// How far a time may lag, because cores look at the clock only now and then.
     private static let lagMillisMax: Int64 = 2
@@ -146,7 +144,6 @@ final class History {
         // A flush or SWAPDB looks at no deadline, so what expires next comes after it.
         running =
             operation?.template.isForWholeShards == true && operation?.template.writes == true ? nil : request
-        possibleSender = request == nil && command.keys.isEmpty ? oldestRequest(naming: command.name) : nil
         guard let operation, let request else { return }
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }
@@ -176,11 +173,6 @@ final class History {
         }
     }
 
-    private func oldestRequest(naming name: [UInt8]) -> Request? {
-        operations.filter { $0.key.name.elementsEqual(name) { $0 | 32 == $1 | 32 } }
-            .compactMap { owners[ObjectIdentifier($0.value)] }.min { $0.sentAt < $1.sentAt }
-    }
-
     func noteRemoval(of name: [UInt8], in database: Int, deadline: UnixMillis?) {
         waits.noteProgress(at: scheduler.monotonic)
         if deadline == nil {
@@ -206,10 +198,7 @@ final class History {
         if let deadline {
             // A command sees deadlines at its own time, which it may have got before the clock was set back.
             var sent = (instant: scheduler.monotonic, wallMillis: scheduler.wallMillis)
-            if isFound, let sender = running ?? possibleSender { sent = sender.sent }
-            noteSituation(
-                "a command without keys finds a key expired after the clock was set",
-                if: isFound && running == nil && possibleSender != nil && !scheduler.clockSteps.isEmpty)
+            if isFound, let sender = running { sent = sender.sent }
             if deadline.rawValue >= clockRange(since: sent).upperBound {
                 report(
                     Finding(

@@ -97,6 +97,8 @@ final class Reference {
     let space: KeySpace
     let places: [Place]
     private(set) var versions: [Place: [Version]] = [:]
+    /// By request: the write before it in its connection, if no copy may have the one without the other.
+    private(set) var earlierWrites: [ObjectIdentifier: Request] = [:]
     var evictsOnlyVolatileKeys = false
     private var shard = Machine.makeShard()
     /// When the latest-sent request that has changed a key was sent.
@@ -105,6 +107,16 @@ final class Reference {
     private var doneRemovals: Set<ObjectIdentifier> = []
     /// The reads of tracking clients that no change has followed yet.
     private var trackedReads: [Place: [Request]] = [:]
+
+    /// Call it when all requests are replayed.
+    func chainWrites(of client: Client) {
+        let writes = client.requests.filter { request in
+            request.versions.contains { versions[$0.place]?[$0.version].isExpiry == false }
+        }
+        for (earlier, later) in zip(writes, writes.dropFirst()) {
+            earlierWrites[ObjectIdentifier(later)] = earlier
+        }
+    }
 
     static let dumpOfString: [UInt8] = {
         var shard = Machine.makeShard()

@@ -24,7 +24,10 @@ extension CoreState {
         check(control.questions.count + control.clients.count == 0, "control calls")
         check(clients.postponed.isEmpty && clients.resumeWhenAnswered.isEmpty, "clients that wait")
         check(base.node.multiWrites.areDone, "counted writes across cores")
-        check(base.node.waiterCount.value.load(ordering: .relaxed) == 0, "counted waiters")
+        check(base.outbox.writeOrder.isEmpty, "a block that is not in the journal")
+        check(
+            own.blocks.held.isEmpty && own.blocks.steps.isEmpty && own.blocks.unservedCount == 0,
+            "work that waits for a block")
         return found
     }
 

@@ -1,3 +1,4 @@
+import Commands
 import Reactor
 
 /// Judges how long requests wait under a memory limit, in a run in which nothing else delays them.
@@ -50,7 +51,12 @@ final class WaitRecord {
         if open.isEmpty { noteProgress(at: instant) }
         noteGrowth(request.byteCount + Self.fillerBytes * request.wire.count)
         // Each command across cores takes some turns, so a long transaction counts as several of the usual four commands.
-        let (weight, ahead) = (max(1, request.operations.count / 4), open.values.reduce(0) { $0 + $1.weight })
+        // Those that move data between keys take their round trips one after the other, as many as each would alone.
+        let moves = request.operations.count {
+            CommandTable.profile(of: $0.template.command).route == .multiKey
+        }
+        let weight = max(1, request.operations.count / 4, moves)
+        let ahead = open.values.reduce(0) { $0 + $1.weight }
         open[ObjectIdentifier(request)] = (added - outstanding, evicted, ahead, weight)
     }
 

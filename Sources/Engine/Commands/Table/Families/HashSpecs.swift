@@ -120,7 +120,7 @@ extension CommandTable {
             .runs(Hashes.hgetall)
 
         CommandSpec(
-            .hexpire, "hexpire", -6, [.write, .fast], .hash, since: "7.4.0", propagates: .asRecorded
+            .hexpire, "hexpire", -6, [.write, .grows, .fast], .hash, since: "7.4.0", propagates: .asRecorded
         )
         .summary("Lets fields of a hash expire after so many seconds.", "O(N) for N fields named")
         .keys(.at(1, [.readWrite, .update]))
@@ -128,7 +128,7 @@ extension CommandTable {
         .runs(Hashes.hexpire)
 
         CommandSpec(
-            .hexpireat, "hexpireat", -6, [.write, .fast], .hash, since: "7.4.0",
+            .hexpireat, "hexpireat", -6, [.write, .grows, .fast], .hash, since: "7.4.0",
             propagates: .asRecorded
         )
         .summary("Lets fields of a hash expire at a Unix time in seconds.", "O(N) for N fields named")
@@ -137,7 +137,7 @@ extension CommandTable {
         .runs(Hashes.hexpire)
 
         CommandSpec(
-            .hpexpire, "hpexpire", -6, [.write, .fast], .hash, since: "7.4.0",
+            .hpexpire, "hpexpire", -6, [.write, .grows, .fast], .hash, since: "7.4.0",
             propagates: .asRecorded
         )
         .summary("Lets fields of a hash expire after so many milliseconds.", "O(N) for N fields named")
@@ -146,7 +146,7 @@ extension CommandTable {
         .runs(Hashes.hexpire)
 
         CommandSpec(
-            .hpexpireat, "hpexpireat", -6, [.write, .fast], .hash, since: "7.4.0",
+            .hpexpireat, "hpexpireat", -6, [.write, .grows, .fast], .hash, since: "7.4.0",
             propagates: .asRecorded
         )
         .summary("Lets fields of a hash expire at a Unix time in milliseconds.", "O(N) for N fields named")
@@ -197,11 +197,13 @@ extension CommandTable {
             .arguments(.key(), namedFields)
             .runs(Hashes.hgetdel)
 
-        CommandSpec(.hgetex, "hgetex", -5, [.write, .fast], .hash, since: "8.0.0", propagates: .asRecorded)
-            .summary("Reads fields of a hash and changes when they expire.", "O(N) for N fields named")
-            .keys(.at(1, [.readWrite, .access, .update], notes: "Writes because the expiry changes."))
-            .arguments(.key(), expiration(or: "PERSIST"), namedFields)
-            .runs(Hashes.hgetex)
+        CommandSpec(
+            .hgetex, "hgetex", -5, [.write, .grows, .fast], .hash, since: "8.0.0", propagates: .asRecorded
+        )
+        .summary("Reads fields of a hash and changes when they expire.", "O(N) for N fields named")
+        .keys(.at(1, [.readWrite, .access, .update], notes: "Writes because the expiry changes."))
+        .arguments(.key(), expiration(or: "PERSIST"), namedFields)
+        .runs(Hashes.hgetex)
 
         CommandSpec(
             .hsetex, "hsetex", -6, [.write, .denyOOM, .fast], .hash, since: "8.0.0", propagates: .asRecorded

@@ -41,6 +41,8 @@ package struct ReplayRecord: Sendable {
         /// The command moves data between keys on this many cores.
         case runTogether(cores: UInt16)
         case changeFunctions
+        /// A `FlushRecord`.
+        case scheduleFlush
         /// Log that the command changes no data.
         case skip
         /// Remove the key that is the only argument (see `ReplaySplitter.kept`).

@@ -163,6 +163,7 @@ struct ReplaySplitter: ~Copyable, Sendable {
         // The check has already excluded any incomplete transaction, so the commands of a transaction can run one by one.
         if command == .multi || command == .exec { return }
         if command == .function { return add(.changeFunctions, command, arguments, to: first) }
+        if command == .mcflush { return add(.scheduleFlush, command, arguments, to: first) }
         if command == .select { return try select(arguments, of: job.databaseCount) }
         let profile = CommandTable.profile(of: command)
         if !kept.isEmpty { removeKept(command, arguments, in: job) }

@@ -53,6 +53,14 @@ extension AOFState {
         }
         shared.loadStartedSeconds.store(-1, ordering: .relaxed)
         let job = shared.replay.withLock { $0.take() }
+        if snapshots.isFlushOverdue(atMillis: moment.now.rawValue), let last = job?.files.last {
+            do throws(DiskError) {
+                let idleMillis = try shared.folder.disk.idleSeconds(last.path) * 1000
+                snapshots.dropFlush(ifWrittenAt: moment.now.rawValue - idleMillis, logger)
+            } catch {
+                return refuseStart("not started. \(last.path): \(error)")
+            }
+        }
         let position = ReplayedPosition(
             marked: job?.splitter.withLock { $0.positions.saved }, hasSkippedRecords: job?.recordsSkipped != 0
         )

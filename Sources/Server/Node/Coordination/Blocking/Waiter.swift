@@ -72,6 +72,8 @@ package final class Waiter: Sendable {
     let cores: [CoreID]
     /// What its reply counts against.
     let account: OutputAccount?
+    /// `Wait.isPreparing` as of its last attempt.
+    let isPreparing: Atomic<Bool>
     private let state = Atomic(State.waiting)
 
     init(
@@ -80,6 +82,7 @@ package final class Waiter: Sendable {
     ) {
         (self.origin, self.cores, self.wait) = (origin, cores, blocked.wait)
         (self.socket, self.descriptor) = (socket, descriptor)
+        isPreparing = Atomic(blocked.wait.isPreparing)
         (self.database, self.version) = (database, version)
         (command, wantsReply) = (attempt.command, attempt.wantsReply)
         self.account = attempt.wantsReply ? account : .discarding

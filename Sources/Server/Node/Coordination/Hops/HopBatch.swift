@@ -31,11 +31,15 @@ package final class HopBatch: @unchecked Sendable {
     #endif
     /// Its requests belong to transactions that hold their keys, and for which it is this time until they end.
     @safe @exclusivity(unchecked) var timeOfHolders: RequestTime?
+    /// The block that its writes join, and that awaits it.
+    @safe @exclusivity(unchecked) var block: WaveBlock?
     /// Of a share that waits for a lock: the time of its wave.
     var waveTime: UnixMillis?
     var expiryPin: ExpiryPin?
     /// Of any request that waits for a lock: `ExpiryPins.mark` when it began to.
     var mark: UInt64 = 0
+    /// Its number among such requests.
+    var arrival: UInt64 = 0
 
     init(origin: CoreID) {
         self.origin = origin
@@ -233,6 +237,8 @@ extension HopBatch.Body {
         guard let place = request.attachment else { return nil }
         return extras?.attachments[Int(place)]
     }
+
+    var attachmentCount: Int { uses.contains(.attachments) ? extras?.attachments.count ?? 0 : 0 }
 
     /// All later requests are the commands of the EXEC at `index`, which is a share.
     mutating func endExec(at index: Int) {

@@ -36,6 +36,8 @@ struct HopRequest: Sendable {
     var writes = false
     /// Its bytes are not in the block, but in `RequestBlock.outside`.
     var isOutside = false
+    /// Its reply waits until the batch's block is in the journal.
+    var isHeld = false
     /// Its step has said already whose writes these are.
     var isAttributed = false
 
@@ -56,11 +58,9 @@ struct HopRequest: Sendable {
 enum Asker: Sendable {
     /// The place `ticket` in the reply order of a connection.
     case connection(SocketID, ticket: UInt32)
-    /// The place of a step of SCAN on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
+    /// The place of a step of SCAN or RANDOMKEY on shard `shard`: the cursor in the reply is the shard's own. `goesOn`: the step has begun on
     /// the shard before. `isInSlowLog`: and took so long there that the slow log has it.
     case scanning(SocketID, ticket: UInt32, shard: UInt16, goesOn: Bool, isInSlowLog: Bool)
-    /// The same for RANDOMKEY, which asks shard after shard for a key until one has one; so many have none.
-    case drawing(SocketID, ticket: UInt32, next: UInt16, empty: UInt16, isInSlowLog: Bool)
     /// One shard's share of a divided command or transaction, by its `number` in the batch's `Wave`. `command` is the divided command
     /// there. A transaction has no `command`, and the commands inside its share have no `number`: those are negative.
     case share(SocketID, number: Int32, command: Int32, isFirst: Bool)
@@ -78,7 +78,6 @@ extension Asker {
     var isWholeCall: Bool {
         switch self {
         case .scanning(_, _, _, let goesOn, _): !goesOn
-        case .drawing(_, _, _, let empty, _): empty == 0
         case .share(_, _, _, let isFirst): isFirst
         case .waitingRead: false
         default: true
@@ -93,7 +92,7 @@ extension Asker {
     /// The connection that has asked.
     var client: SocketID? {
         switch self {
-        case .connection(let socket, _), .scanning(let socket, _, _, _, _), .drawing(let socket, _, _, _, _),
+        case .connection(let socket, _), .scanning(let socket, _, _, _, _),
             .waitingRead(let socket, _), .watching(let socket, _), .share(let socket, _, _, _):
             socket
         case .nobody: nil
@@ -104,7 +103,7 @@ extension Asker {
     var isInSlowLog: Bool {
         get {
             switch self {
-            case .scanning(_, _, _, _, let isInSlowLog), .drawing(_, _, _, _, let isInSlowLog): isInSlowLog
+            case .scanning(_, _, _, _, let isInSlowLog): isInSlowLog
             default: false
             }
         }
@@ -112,10 +111,15 @@ extension Asker {
             switch self {
             case .scanning(let socket, let ticket, let shard, let goesOn, _):
                 self = .scanning(socket, ticket: ticket, shard: shard, goesOn: goesOn, isInSlowLog: newValue)
-            case .drawing(let socket, let ticket, let next, let empty, _):
-                self = .drawing(socket, ticket: ticket, next: next, empty: empty, isInSlowLog: newValue)
             default: return
             }
         }
+    }
+}
+
+extension HopRequest {
+    /// On its origin, which does not know yet whether a script will.
+    var mayWrite: Bool {
+        writes || command.runsScript || CommandTable.profile(of: command).flags.contains(.write)
     }
 }

@@ -104,12 +104,32 @@ package struct LockTable<Step, Request> {
     var freeLines: [Int32] = []
     var gate: [Gated] = []
     var wholeShardHolder: Int?
-    /// No step is here: requests need not ask.
-    package var isIdle = true
+    /// Only `mustQueue` tells them from locks, for those who can join a block.
+    var marks = Marks()
+    private(set) var hasSteps = false
+    /// No step is here, and no key is marked: requests need not ask.
+    package private(set) var isIdle = true
 
     init() {}
 
     var isGateClosed: Bool { wholeShardHolder != nil || !gate.isEmpty }
+
+    private mutating func noteIdle() {
+        hasSteps = held.count > 0 || isGateClosed
+        isIdle = !hasSteps && marks.isEmpty
+    }
+
+    /// For a write of the selected block.
+    @inline(__always)
+    mutating func mark(_ key: Key) {
+        marks.write(key)
+        isIdle = false
+    }
+
+    mutating func removeMarks(of block: WaveBlock) {
+        marks.remove(block)
+        noteIdle()
+    }
 
     /// A step has been announced. Returns its place, and whether it holds its keys at once.
     /// - Parameter keys: its keys on this shard; nil for the whole shard.
@@ -124,7 +144,7 @@ package struct LockTable<Step, Request> {
         } else {
             holds = enqueue(index)
         }
-        isIdle = held.count == 0 && !isGateClosed
+        noteIdle()
         return (Place(index: index), holds)
     }
 
@@ -154,18 +174,24 @@ package struct LockTable<Step, Request> {
         return step
     }
 
-    /// Whether a request for `key` must wait.
-    func isLocked(_ key: Key) -> Bool { isGateClosed || held.index(of: key.hash) != nil }
+    /// Whether a request for `key` must wait for a step.
+    func mustQueue(_ key: Key) -> Bool { isGateClosed || held.index(of: key.hash) != nil }
+
+    /// - Parameter keys: nil for a request that looks at the whole shard.
+    func mustQueue(_ keys: [Key]?) -> Bool { keys?.contains(where: mustQueue) ?? hasSteps }
+
+    /// Whether a step holds a key, or it is marked.
+    func isLocked(_ key: Key) -> Bool { mustQueue(key) || marks.contains(key) }
 
     /// Whether a step holds the whole shard or waits for it.
     package var isWholeShardLocked: Bool { isGateClosed }
 
-    /// Whether a request for these keys must wait; nil for one that looks at the whole shard.
+    /// - Parameter keys: nil for the whole shard.
     func areLocked(_ keys: [Key]?) -> Bool { keys?.contains(where: isLocked) ?? !isIdle }
 
     /// Puts a request behind the steps that hold one of its keys; a later `finish` returns it.
     mutating func wait(_ request: Request, for keys: [Key]?) {
-        precondition(areLocked(keys), "a request waits for keys that nobody holds")
+        precondition(mustQueue(keys), "a request waits for keys that nobody holds")
         guard let keys else { return gate.append(.place(makeEntry(.request(request), nil))) }
         if keys.count > 1 {
             let index = makeEntry(.request(request), keys)
@@ -212,12 +238,12 @@ package struct LockTable<Step, Request> {
             free(place.index, &grants)
         }
         if !gate.isEmpty { openGate(&grants) }
-        isIdle = held.count == 0 && !isGateClosed
+        noteIdle()
         // A step without keys has an entry too.
-        if isIdle, entries.count > Self.entriesKept, freeEntries.count == entries.count {
+        if !hasSteps, entries.count > Self.entriesKept, freeEntries.count == entries.count {
             (entries, freeEntries) = ([], [])
         }
-        if isIdle, lines.count > Self.entriesKept { (lines, freeLines) = ([], []) }
+        if !hasSteps, lines.count > Self.entriesKept { (lines, freeLines) = ([], []) }
         return grants
     }
 

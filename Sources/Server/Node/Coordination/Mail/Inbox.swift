@@ -11,7 +11,6 @@ struct Inbox: @unchecked Sendable {
     private struct Line: ~Copyable {
         /// The address of the newest envelope; 0 if there is none.
         let top = Atomic<UInt>(0)
-        let clock = Atomic<UInt64>(0)
         let fencedCount = Atomic<Int>(0)
     }
 
@@ -27,13 +26,6 @@ struct Inbox: @unchecked Sendable {
     func deallocate() { unsafe UnsafeMutableRawPointer(line).deallocate() }
 
     var isEmpty: Bool { unsafe line.pointee.top.load(ordering: .sequentiallyConsistent) == 0 }
-
-    /// The latest time of a fence that concerns this core.
-    var clock: UInt64 { unsafe line.pointee.clock.load(ordering: .sequentiallyConsistent) }
-
-    func raiseClock(to time: UInt64) {
-        if clock < time { _ = unsafe line.pointee.clock.max(time, ordering: .sequentiallyConsistent) }
-    }
 
     /// How much is ordered behind the steps that hold keys here, and may have an earlier time or effects on other shards: fenced
     /// envelopes, fenced `ExpiryPins`, and one for all that waits for the whole shard.

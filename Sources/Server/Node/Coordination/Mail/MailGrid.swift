@@ -1,9 +1,10 @@
 import Reactor
 
-/// The inbox and the doorbell of every core. Shared; built once at start.
+/// The inbox and the doorbell of every core, and the clock of their fences. Shared; built once at start.
 final class MailGrid: Sendable {
     let inboxes: [Inbox]
     let doorbells: [Doorbell]
+    let clock = FenceClock()
 
     init(coreCount: Int) {
         inboxes = (0..<coreCount).map { _ in Inbox() }

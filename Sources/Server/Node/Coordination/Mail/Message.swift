@@ -5,9 +5,16 @@ enum Message {
     case requests(HopBatch)
     /// They are executed; the replies are inside.
     case replies(HopBatch)
+    /// A block is in the journal.
+    case appended(WaveBlock)
     case step(StepMessage, Step)
     /// A control call or its answer: a closure of Node, beside the data path.
     case control(AnyObject)
 
-    var isReplies: Bool { if case .replies = self { true } else { false } }
+    var isReplies: Bool {
+        switch self {
+        case .replies, .appended: true
+        case .requests, .step, .control: false
+        }
+    }
 }

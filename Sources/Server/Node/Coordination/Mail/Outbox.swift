@@ -14,7 +14,7 @@ import Wire
 ///
 /// Bound: the requests that the connections of this core may have outstanding.
 struct Outbox: ~Copyable {
-    /// Where requests gather: the batch for a core, the `ownLane`, or a `lockingLane`.
+    /// Where requests gather: the batch for a core, the `ownLane`, or a `stepLane`.
     struct Lane: Equatable {
         fileprivate let index: Int
 
@@ -45,10 +45,11 @@ struct Outbox: ~Copyable {
     let id: CoreID
     /// This core's own part of its wave. It takes its place among other cores' fenced mail, so the turn needs a fence.
     let ownLane: Lane
-    /// By lane. The locking lanes are added when they are first used.
+    /// By lane. The step lanes are added when they are first used.
     private var open = UniqueArray<Tray>()
-    /// The cores whose locking lanes are in use.
-    private(set) var lockingCores: [CoreID] = []
+    /// The cores whose step lanes are in use.
+    private(set) var stepCores: [CoreID] = []
+    var writeOrder = WriteOrder()
     var spare = SpareEnvelopes()
     /// Batches that came back, to be filled again.
     private var pool = UniqueArray<HopBatch>()
@@ -85,25 +86,25 @@ struct Outbox: ~Copyable {
         @inline(__always) _modify { yield &open[lane.index].body }
     }
 
-    /// The lane for a core's part of the `LockingWave`. It has one batch, whatever its size.
-    mutating func lockingLane(of core: CoreID) -> Lane {
+    /// The lane for a core's share of the `DividedWork` that is being made. It has one batch, whatever its size.
+    mutating func stepLane(of core: CoreID) -> Lane {
         let lane = Lane(index: ownLane.index + 1 + core.index)
         while open.count <= lane.index { open.append(Tray()) }
         if open[lane.index].batch == nil {
             beginBatch(in: lane, timeOfHolders: nil)
-            lockingCores.append(core)
+            stepCores.append(core)
         }
         return lane
     }
 
-    /// Empties the locking lanes.
-    mutating func takeLockingParts() -> [Part] {
+    /// Empties the step lanes.
+    mutating func takeStepParts() -> [Part] {
         var parts: [Part] = []
-        parts.reserveCapacity(lockingCores.count)
-        for core in lockingCores {
+        parts.reserveCapacity(stepCores.count)
+        for core in stepCores {
             parts.append(Part(core: core, commands: close(Lane(index: ownLane.index + 1 + core.index))))
         }
-        lockingCores.removeAll(keepingCapacity: true)
+        stepCores.removeAll(keepingCapacity: true)
         return parts
     }
 
@@ -160,15 +161,14 @@ struct Outbox: ~Copyable {
     }
 
     /// Adds a script that needs only the shard of a lane.
-    /// - Parameter sharesBatch: more requests may follow in its batch. The owner looks at the clock only between batches.
+    /// - Parameter sharesBatch: its batch may have more scripts. The owner looks at the clock only between batches.
     mutating func request(
         _ call: borrowing Call, _ script: ScriptRequest, in lane: Lane, sharesBatch: Bool
     ) {
+        if open[lane.index].body.attachmentCount >= (sharesBatch ? 64 : 1) { seal(lane) }
         request(
             call, of: .connection(script.caller, ticket: script.ticket), version: script.version, in: lane)
         open[lane.index].body.attach(.script(script))
-        let last = open[lane.index].body.requests.count - 1
-        if !sharesBatch || open[lane.index].body.requests[last].attachment ?? 0 >= 63 { seal(lane) }
     }
 
     /// Adds a request with another first argument.
@@ -187,6 +187,55 @@ struct Outbox: ~Copyable {
         if open[lane.index].body.wave >= 0, open[lane.index].body.wave != number { seal(lane) }
         openBatch(in: lane, timeOfHolders: timeOfHolders)
         open[lane.index].body.wave = number
+    }
+
+    /// Before a write across cores is divided: all its shares must get the same block.
+    mutating func makeRoomInBlock(forWave number: Int32) {
+        writeOrder.needsBlock = true
+        var isFull = false
+        forEachWaveLane { outbox, lane in
+            let wave = outbox.open[lane.index].body.wave
+            if !outbox.open[lane.index].hasRoom || outbox.open[lane.index].timeOfHolders != nil
+                || wave >= 0 && wave != number
+            {
+                isFull = true
+            }
+        }
+        if isFull { closeBlock() }
+    }
+
+    /// Closes all batches, so that later writes are not held up by theirs.
+    mutating func endChain() {
+        guard writeOrder.needsBlock else { return forEachWaveLane { $0.seal($1) } }
+        closeBlock()
+        writeOrder.endChain()
+    }
+
+    /// Closes all batches, and gives those with writes a block. Each core has one batch of a block, so nothing runs there in between.
+    @inline(never)
+    private mutating func closeBlock() {
+        var cores: [CoreID] = []
+        forEachWaveLane { outbox, lane in
+            guard outbox.open[lane.index].timeOfHolders == nil,
+                outbox.open[lane.index].body.requests.contains(where: \.mayWrite)
+            else { return }
+            cores.append(lane == outbox.ownLane ? outbox.id : CoreID(lane.index))
+        }
+        if !cores.isEmpty {
+            let block = WaveBlock(of: cores.contains(id) ? cores : cores + [id], awaiting: cores.count)
+            writeOrder.append(block)
+            for core in cores { open[core == id ? ownLane.index : core.index].batch?.block = block }
+        }
+        forEachWaveLane { $0.queueBatch(of: $1) }
+    }
+
+    /// Visits the lanes that have an open batch for another core, and the `ownLane` if it has one.
+    @inline(__always)
+    private mutating func forEachWaveLane(_ body: (inout Outbox, Lane) -> Void) {
+        for position in recipients.indices where open[recipients[position].index].batch != nil {
+            body(&self, Lane(recipients[position]))
+        }
+        if open[ownLane.index].batch != nil { body(&self, ownLane) }
     }
 
     /// The reply to the latest request of a lane counts against an account.
@@ -261,11 +310,20 @@ struct Outbox: ~Copyable {
 
     /// Closes the open batch of a lane: what follows travels behind it.
     @inline(__always)
-    private mutating func seal(_ lane: Lane) {
-        if open[lane.index].batch != nil { queueBatch(of: lane) }
+    mutating func seal(_ lane: Lane) {
+        if open[lane.index].batch != nil { sealBatch(of: lane) }
     }
 
     @inline(never)
+    private mutating func sealBatch(of lane: Lane) {
+        if lane.index != id.index {
+            if writeOrder.needsBlock { return closeBlock() }
+            writeOrder.endChain()
+        }
+        queueBatch(of: lane)
+    }
+
+    @inline(__always)
     private mutating func queueBatch(of lane: Lane) {
         guard let batch = close(lane) else { return }
         open[lane.index].mail.append(.requests(consume batch), &spare)
@@ -304,6 +362,7 @@ struct Outbox: ~Copyable {
     /// off in the next turn, which must not sleep before.
     mutating func publish(through office: inout PostOffice) -> Int {
         precondition(adopter == nil, "a batch has its bytes before it is posted")
+        if writeOrder.needsBlock { endChain() }
         for position in recipients.indices {
             let recipient = recipients[position]
             seal(Lane(recipient))

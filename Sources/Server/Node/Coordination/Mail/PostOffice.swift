@@ -10,19 +10,19 @@ import Reactor
 ///   through a third core, before A has looked at the write.
 /// - Two steps that meet on two shards must lock in the same order on both, or they deadlock.
 ///
-/// So a turn that dispatched such commands ends with a `Fence`. This is Skeen's atomic multicast, over shared memory:
+/// So a turn that dispatched such commands ends with a `Fence`:
 ///
 /// 1. The sender posts its envelopes, and an empty one to every core that has had mail from it since its last fence.
-/// 2. It completes the fence with a time later than the clocks of all recipients, and raises those clocks to it. Only then does it
-///    send its clients their replies.
-/// 3. A recipient opens fenced envelopes by time, and by sender where times are equal. Before it opens one, it postpones the
-///    incomplete fences in its inbox past that time; those that come later see its clock. So all cores use one order.
-/// 4. Before a core opens any other envelope, or reads its own clients' requests, it opens those of complete fences. Nobody has seen
-///    an effect of an incomplete one.
+/// 2. It seals the fence, and draws its time from the node's `FenceClock`. Only then does it send its clients their replies.
+/// 3. A recipient opens fenced envelopes by time. If a fence in its inbox is sealed and has no time yet, it draws one in the sender's
+///    place. A fence that is not sealed, or not there yet, will get a later time than all that it has seen. So all cores use one order.
+/// 4. Before a core opens any other envelope, or reads its own clients' requests, it opens those of sealed fences. Nobody has seen
+///    an effect of any other.
 ///
-/// No core waits for another, and a fence touches only the cores that it concerns.
+/// No core waits for another. A clock for each core would not do: while a sender is held up between two of them, a fence that begins
+/// after a later one's effects were seen can still get ahead of it. Tests/EndToEnd/cores/fence.pml tries every interleaving.
 ///
-/// The logical time is a hybrid clock (Kulkarni and others, 2014): its high bits are milliseconds of the wall clock. A core raises its
+/// The logical time is a hybrid clock (Kulkarni and others, 2014): its high bits are milliseconds of the wall clock. A core raises the
 /// clock before it uses a new millisecond (`announce`), and then looks for fences. So a fence names one millisecond at which no recipient
 /// has expired a key yet, and all shards run their parts of a wave at that millisecond. What the wall clock has been set back by is added
 /// to the logical time, which therefore never runs ahead of it.
@@ -53,20 +53,20 @@ struct PostOffice: ~Copyable {
     var needsFence = false
     /// Whether that fence has a wave or a step, which runs at one time on several cores.
     var hasTimedWave = false
-    /// The latest millisecond that this core has announced, in logical time, and how far that is ahead of the wall clock.
-    private var (millis, setBackMillis): (Int64, Int64) = (0, 0)
+    /// How far the logical time was ahead of the wall clock when this core last announced a millisecond.
+    private var setBackMillis: Int64 = 0
     /// What `noteGate` was told last.
     private(set) var hasWaitingAtGate = false
     private let inbox: Inbox
     private var peers = UniqueArray<Peer>()
     /// Keeps the inboxes and doorbells alive.
     private let grid: MailGrid
+    private let clock: FenceClock
 
     /// This turn's fence, from its first envelope on.
     private var fence: Fence?
     /// The fences of earlier turns. One that all its recipients are done with is reused.
     private var earlierFences = UniqueArray<Fence>()
-    private var lastFenceTime: UInt64 = 0
     /// The cores that have had requests since the last fence, each once.
     private var unfenced = ReusedList<CoreID>()
 
@@ -87,7 +87,7 @@ struct PostOffice: ~Copyable {
     #endif
 
     init(id: CoreID, grid: MailGrid) {
-        (self.id, self.grid, inbox) = (id, grid, grid.inboxes[id.index])
+        (self.id, self.grid, inbox, clock) = (id, grid, grid.inboxes[id.index], grid.clock)
         for (inbox, doorbell) in zip(grid.inboxes, grid.doorbells) {
             peers.append(Peer(inbox: inbox, doorbell: doorbell))
         }
@@ -112,7 +112,7 @@ struct PostOffice: ~Copyable {
         if fence == nil { openFence() }
         guard let fence else { return }
         envelope.setFence(fence)
-        envelope.withFence { $0.recipients.append(recipient) }
+        envelope.withFence { $0.recipientCount += 1 }
         peers[recipient.index].inbox.countFenced(1)
         peers[recipient.index].isUnfenced = false
     }
@@ -128,13 +128,8 @@ struct PostOffice: ~Copyable {
         }
         (needsFence, hasTimedWave) = (false, false)
         guard let fence = fence.take() else { return }
-        var latest = max(lastFenceTime, Fence.time(atMillis: millis))
-        for index in fence.recipients.indices {
-            latest = max(latest, peers[fence.recipients[index].index].inbox.clock)
-        }
-        let time = fence.complete(notBefore: latest + 1)
-        lastFenceTime = time
-        fence.raiseClocks { peers[$0.index].inbox.raiseClock(to: time) }
+        fence.seal()
+        fence.time(from: clock)
         if earlierFences.count < Self.fencesKept { earlierFences.append(fence) }
     }
 
@@ -161,7 +156,7 @@ struct PostOffice: ~Copyable {
     /// Empties the inbox. Returns whether there is any mail; then `orderMail` has to follow.
     ///
     /// A core that announces the present in between runs none of this mail at a time before its arrival: an earlier wave is then
-    /// complete, and is opened first.
+    /// sealed, and is opened first.
     @inline(__always)
     mutating func takeInMail() -> Bool {
         if isEmpty { return false }
@@ -179,15 +174,14 @@ struct PostOffice: ~Copyable {
     /// Announces that this core wants to go on to a millisecond of the wall clock. Returns the time of the earliest wave that it has yet
     /// to run; all that come later have this millisecond or a later one.
     mutating func announce(millis wanted: Int64, setBack: Int64) -> Int64? {
-        (millis, setBackMillis) = (wanted + setBack, setBack)
-        inbox.raiseClock(to: Fence.time(atMillis: millis))
+        setBackMillis = setBack
+        clock.raise(toMillis: wanted + setBack)
         guard !isEmpty else { return nil }
         fetch()
         var earliest = dueWaveMillis
-        let limit = Fence.time(atMillis: millis)
         for index in fenced.indices {
             let wave = fenced[index].withFence { fence in
-                fence.time(orPostponePast: limit).flatMap(fence.waveMillis)
+                fence.time(from: clock).flatMap(fence.waveMillis)
             }
             if let wave { earliest = min(earliest ?? wave, wave) }
         }
@@ -205,7 +199,7 @@ struct PostOffice: ~Copyable {
     /// A core's `Inbox.fencedCount`. Later fences get this millisecond of the wall clock or a later one, since their senders count their
     /// envelopes before they read the clock.
     func fencedCount(on core: CoreID, afterRaisingTo wanted: Int64) -> Int {
-        peers[core.index].inbox.raiseClock(to: Fence.time(atMillis: wanted + setBackMillis))
+        clock.raise(toMillis: wanted + setBackMillis)
         return peers[core.index].inbox.fencedCount
     }
 
@@ -287,20 +281,20 @@ struct PostOffice: ~Copyable {
         }
     }
 
-    /// Moves the envelopes of complete fences to `due`.
+    /// Moves the envelopes of sealed fences to `due`.
     private mutating func orderFenced() {
         var limit: UInt64 = 0
-        for index in fenced.indices { limit = max(limit, fenced[index].withFence { $0.time ?? 0 }) }
+        for index in fenced.indices {
+            limit = max(limit, fenced[index].withFence { $0.time(from: clock) ?? 0 })
+        }
         guard limit > 0 else { return }
-        inbox.raiseClock(to: limit)
-        // Whoever posts from here on sees that clock.
+        // Every fence with an earlier time has been posted by now.
         fetch()
         var kept = 0
         for index in fenced.indices {
             let envelope = fenced[index]
             let placed = envelope.withFence { fence -> Due? in
-                guard let time = fence.time(orPostponePast: limit), time <= limit else { return nil }
-                fence.raiseClocks { peers[$0.index].inbox.raiseClock(to: time) }
+                guard let time = fence.time(from: clock), time <= limit else { return nil }
                 return Due(
                     time: time, sender: envelope.sender, arrival: envelope.arrival,
                     waveMillis: fence.waveMillis(at: time))
@@ -321,9 +315,7 @@ struct PostOffice: ~Copyable {
     private mutating func insert(_ entry: Due) {
         var place = due.count
         due.append(entry)
-        while place > nextDue, case let before = due[place &- 1],
-            (before.time, before.sender.index) > (entry.time, entry.sender.index)
-        {
+        while place > nextDue, case let before = due[place &- 1], before.time > entry.time {
             due[place] = before
             place &-= 1
         }
@@ -339,7 +331,7 @@ struct PostOffice: ~Copyable {
         fetch()
         for position in senders.indices {
             guard let head = peers[senders[position].index].received.first else { continue }
-            if !head.hasFence || head.withFence({ $0.time != nil }) { return false }
+            if !head.hasFence || head.withFence(\.isSealed) { return false }
         }
         return true
     }

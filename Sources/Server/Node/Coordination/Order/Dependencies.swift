@@ -3,8 +3,9 @@
 /// What travels in a wave needs no entry here: mail to one core keeps its order, and so do the queues of its lock table. Two things can be
 /// overtaken:
 ///
-/// - A **step** is queued for its keys only after its turn has ended, even on its origin. What shares a key with it follows it.
-/// - A **scan** (SCAN, RANDOMKEY) asks one shard after the other, and so may a report (INFO, CLUSTER SLOTS). Everything else waits for them.
+/// - A **step** is queued for its keys only after its turn has ended, even on its origin. What shares a key with it follows it;
+///   under `pipeline-order strict`, everything does.
+/// - A **scan** (SCAN, RANDOMKEY) may ask a shard later, and so may a report (INFO, CLUSTER SLOTS). Everything else waits for them.
 ///
 /// A false match costs only the way behind the steps.
 struct Dependencies {

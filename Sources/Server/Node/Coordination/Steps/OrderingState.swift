@@ -11,16 +11,15 @@ package struct OrderingState: ~Copyable {
     private static let recentMax = 64
     private static let recentBytesMax = 2048
 
-    /// The cores that have been in one turn for long, and when they were last looked for.
-    var stalled = (cores: [CoreID](), at: UnixMillis(rawValue: 0))
+    /// Whether a core is stalled, and when that was last looked at.
+    var stalled = (isAny: false, at: UnixMillis(rawValue: 0))
+    /// The connection whose requests were dispatched last while a core was stalled.
+    var lastSender: ConnectionIndex?
     /// The step of a DEBUG RELOAD, which keeps all shards until the file is loaded. On the first core.
     package var reloadStep: Step?
 
     var waves = WaveTable()
-    /// The commands that have been dispatched and not launched yet. No connection has commands in both that share a key.
-    var locking = LockingWave()
-    /// The keys of `locking`, while clients are blocked.
-    var lockingKeys = KeyFilter()
+    /// The commands that have been dispatched and not launched yet.
     var relay = OpenRelay()
 
     /// The latest small steps that this core began, in a ring. It keeps them until the other cores have let go, so that it is the

@@ -21,7 +21,7 @@ package final class Part: @unchecked Sendable {
     /// Where the step stands among those that want its keys. Only this part's core touches these two.
     var place: Locks.Place?
     var state = State.waiting
-    /// This shard's batch of a locking wave or of a replica's phase, and their replies. The origin takes them back when it replies.
+    /// This shard's share of divided work or of a replica's phase, and their replies. The origin takes them back when it replies.
     var commands: HopBatch?
     /// `ExpiryPins.mark` when it asked for its keys.
     var mark: UInt64 = 0
@@ -36,8 +36,8 @@ package final class Part: @unchecked Sendable {
     var writes: [KeyWrite] = []
     /// The error that it was refused with, or the first one of a replica's phase.
     var error: String?
-    /// Of a locking wave: the divided commands that have changed the shard.
-    var changedBy: [Int] = []
+    /// Its share of a divided command has changed the shard.
+    var hasChanged = false
     /// What it counts against.
     private(set) var charge: ReplyCharge?
     /// Processor cycles that this core spent on it.

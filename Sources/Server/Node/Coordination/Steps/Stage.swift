@@ -31,7 +31,7 @@ enum Outcome: Comparable, CaseIterable {
 enum Dependence: CaseIterable {
     /// There is one part. It is done when it has its keys, which are free again at once.
     case alone
-    /// Each part is done when it has its keys, and keeps them until all are: DEL, MSET, a locking wave.
+    /// Each part is done when it has its keys, and keeps them until all are: DEL, MSET, a transaction.
     case independent
     /// The parts write when all have their keys: FLUSHALL, a transaction that can abort, a task.
     case together

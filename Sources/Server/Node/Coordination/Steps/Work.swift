@@ -11,9 +11,9 @@ enum Work {
     case planned(StepCommand, Planning)
     /// Such commands with keys on two shards, which travel from one to the other: LMOVE, RENAME.
     case relay(RelayWork)
-    /// Each shard runs its batch of a wave (`Part.commands`), and keeps the keys.
-    case wave(LockingWave)
-    /// A replica's form of such a wave: each shard takes its shares out of the primary's frames.
+    /// Each shard runs its share of a command or transaction.
+    case divided(DividedWork)
+    /// A replica's form of that: each shard takes its shares out of the primary's frames.
     case applying(ApplyPhase)
     /// The origin runs a transaction or scripts while the keys are held.
     case hold(HeldLocks)
@@ -26,14 +26,14 @@ enum Work {
     var command: StepCommand? {
         switch self {
         case .planned(let command, _): command
-        case .wave(let wave): wave.command
+        case .divided(let work): work.command
         default: nil
         }
     }
 
     var transaction: Transaction? {
         switch self {
-        case .wave(let wave): wave.transaction
+        case .divided(let work): work.transaction
         case .hold(let hold): hold.transaction
         default: nil
         }
@@ -42,7 +42,7 @@ enum Work {
     func dependence(partCount: Int) -> Dependence {
         let independent = partCount == 1 ? Dependence.alone : .independent
         switch self {
-        case .wave(let wave): if partCount == 1 || !wave.awaitsAllLocks { return independent }
+        case .divided(let work): if partCount == 1 || !work.awaitsAllLocks { return independent }
         case .applying: return independent
         case .planned: return .planned
         case .hold, .task(_, keepsKeys: true): return .held
@@ -54,7 +54,7 @@ enum Work {
     /// A client has asked for it, who can be given BUSY instead.
     var isRefusable: Bool {
         switch self {
-        case .relay, .wave: true
+        case .relay, .divided: true
         case .planned(_, let planning): planning.retried == nil
         case .hold(let hold):
             hold.transaction.map { !$0.isReplayed && !$0.changesNode } ?? (hold.script != nil)
@@ -64,7 +64,7 @@ enum Work {
 
     /// Its parts write as soon as they have their keys, in a way that cannot be taken back.
     var writesAtOnce: Bool {
-        if case .wave(let wave) = self { !wave.awaitsAllLocks && !wave.storesForNow } else { false }
+        if case .divided(let work) = self { !work.awaitsAllLocks && !work.storesForNow } else { false }
     }
 }
 
@@ -108,6 +108,8 @@ package final class HeldLocks {
     /// A long script has given up the shards, and kept these keys.
     var lockedKeys: Set<LockKey>?
     var hasScriptWritten = false
+    /// The block of the batch that has brought the script. It takes the script's records, so the script waits for no mark.
+    var block: WaveBlock?
 
     init(_ shards: ShardSet, for transaction: Transaction? = nil) {
         (self.shards, self.transaction) = (shards, transaction)

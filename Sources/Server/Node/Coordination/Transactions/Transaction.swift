@@ -56,6 +56,8 @@ package final class Transaction: @unchecked Sendable {
     var needsMemory = false
     /// One of them may need far more memory than its request's size.
     var mayOutgrowRequests = false
+    /// One of its commands adds data, although a full node runs it.
+    var grows = false
     /// One of them concerns all keys.
     private(set) var wantsAllKeys = false
     /// One of them changes the node, so all other clients wait while it runs (`NodeChange`).
@@ -106,7 +108,8 @@ package final class Transaction: @unchecked Sendable {
         if call.command == .publish || call.command == .spublish || call.command == .pfcount {
             pausesAsWrite = true
         }
-        if profile.flags.contains(.denyOOM) { needsMemory = true }
+        if profile.deniesOOM(call.command, call.arguments) { needsMemory = true }
+        if profile.flags.contains(.grows), !call.command.isContainer { grows = true }
         if case .everyShard = profile.route { wantsAllKeys = true }
         if call.command.readsUndeclaredKeys(call.arguments) { wantsAllKeys = true }
         // CONFIG may end the AOF, which must not happen in the middle of another client's write. REWRITE only waits for a file.
@@ -134,4 +137,9 @@ package final class Transaction: @unchecked Sendable {
     func writeAbort(to reply: inout ReplyWriter) {
         if let redirect { reply.error(redirect) } else { reply.nullArray() }
     }
+}
+
+extension Transaction {
+    /// By WATCH, or because its slot is moving.
+    var canAbort: Bool { !watched.isEmpty || routing.check != nil }
 }

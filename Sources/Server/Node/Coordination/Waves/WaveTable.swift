@@ -9,10 +9,8 @@ struct WaveTable: ~Copyable {
 
     private var waves = UniqueArray<Wave>()
     private var free = ReusedList<Int32>()
-    /// The numbers of the turn's wave and of the open `LockingWave`, from their first divided request on.
+    /// The numbers of the turn's wave and of the `DividedWork` that is being made.
     private var (ordinary, locking) = (Int32?.none, Int32?.none)
-    /// The connections that are `inWave`.
-    var members = ReusedList<SocketID>()
 
     var isEmpty: Bool { free.count == waves.count }
 
@@ -23,17 +21,17 @@ struct WaveTable: ~Copyable {
 
     /// The number of the wave that is being collected.
     @inline(__always)
-    mutating func open(isLocking: Bool) -> Int32 {
-        if let number = isLocking ? locking : ordinary { return number }
+    mutating func open(isStep: Bool) -> Int32 {
+        if let number = isStep ? locking : ordinary { return number }
         let number = free.popLast() ?? Int32(waves.count)
         if number == waves.count { waves.append(Wave()) }
-        if isLocking { locking = number } else { ordinary = number }
+        if isStep { locking = number } else { ordinary = number }
         return number
     }
 
     /// Later requests begin another wave. Returns the number of the one that was being collected.
     @discardableResult
-    mutating func close(isLocking: Bool) -> Int32? { isLocking ? locking.take() : ordinary.take() }
+    mutating func close(isStep: Bool) -> Int32? { isStep ? locking.take() : ordinary.take() }
 
     /// All requests of a wave have their replies. Returns the pinned values that none of them has taken.
     mutating func recycle(_ number: Int32) -> [PinnedValue] {

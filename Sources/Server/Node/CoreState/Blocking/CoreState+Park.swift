@@ -18,7 +18,7 @@ extension CoreState {
         _ index: ConnectionIndex, _ plain: borrowing Call, _ profile: CommandProfile,
         checkedOwner: CoreID? = nil
     ) -> Progress {
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index) { return waiting }
         let call = Call(
             plain.command, plain.arguments, hash: plain.hash, database: plain.database, now: plain.now,
             flags: plain.flags.union(.mayBlock), stringLengthMax: base.tuning.parserLimits.maxBulkLength,
@@ -71,7 +71,6 @@ extension CoreState {
             account: clients.connections[index].account, origin: base.id, cores: cores, at: base.instant)
         if blocking.waiters.isEmpty { blocking.wasReplica = replication.isReplica }
         blocking.waiters[waiter.socket] = waiter
-        base.node.waiterCount.value.add(1, ordering: .relaxed)
         base.active.insert(.blocking)
         if waiter.deadline != nil { blocking.timed.insert(waiter, at: placeAmongTimed(waiter)) }
         for core in cores {
@@ -110,6 +109,15 @@ extension CoreState {
         return true
     }
 
+    /// A waiter that is still preparing comes here again after each step.
+    mutating func endWaitIfOverdue(_ waiter: Waiter) {
+        guard let deadline = waiter.deadline, deadline <= base.instant,
+            blocking.waiters[waiter.socket] === waiter,
+            !waiter.isPreparing.load(ordering: .relaxed)
+        else { return }
+        endWait(of: waiter.socket, .timeout)
+    }
+
     /// The connection is being closed.
     mutating func abandonWait(of socket: SocketID) {
         guard
@@ -132,9 +140,7 @@ extension CoreState {
 
     /// Replies to the client and takes its waiter out of the queues; the core that served it has done so itself.
     mutating func finishWait(_ waiter: Waiter, reply: RawSpan, servedBy server: CoreID?) {
-        if blocking.waiters.removeValue(forKey: waiter.socket) != nil {
-            base.node.waiterCount.value.subtract(1, ordering: .relaxed)
-        }
+        blocking.waiters[waiter.socket] = nil
         blocking.endings[waiter.socket] = nil
         if reply.byteCount > 0 {
             // An error stands in for a reply that nobody wants.
@@ -181,7 +187,7 @@ extension CoreState {
         serveDeferredWaiters()
         while let waiter = blocking.timed.last, let deadline = waiter.deadline, deadline <= base.instant {
             blocking.timed.removeLast()
-            endWait(of: waiter.socket, .timeout)
+            endWaitIfOverdue(waiter)
         }
         let routesVersion = UInt64(cluster.routes.version)
         if base.isStopping || blocking.wasReplica != replication.isReplica

@@ -45,8 +45,9 @@ extension CoreState {
             let request = waiter.request
             let entry = own.shard.find(
                 request.arguments[next.keyIndex], hash, in: waiter.database, at: base.now, .peek)
-            let delay = waiter.wait.millisUntilClaim(
-                in: entry, request.arguments, on: own.shard, at: base.now)
+            let delay =
+                waiter.isPreparing.load(ordering: .relaxed)
+                ? 0 : waiter.wait.millisUntilClaim(in: entry, request.arguments, on: own.shard, at: base.now)
             if let delay { own.waiterQueues.sweep(inMillis: delay, from: base.instant) }
             guard
                 delay == 0
@@ -63,9 +64,9 @@ extension CoreState {
                 return false
             }
             guard waiter.claim() else { continue }
-            if waiter.isWrite, Self.hasHungUp(waiter.descriptor) {
+            if waiter.isWrite, !waiter.wait.onlyPrepares, Self.hasHungUp(waiter.descriptor) {
                 _ = waiter.end()
-                release(waiter)
+                release(waiter, for: waiter.wait)
             } else {
                 retry(
                     waiter, for: hash,
@@ -96,7 +97,20 @@ extension CoreState {
         where base.owner(of: request.arguments[index]) == base.id {
             if !own.isFree(own.shard.hash(request.arguments[index]), after: holder, base) { return false }
         }
-        return true
+        return own.locks.marks.isEmpty || own.mayServeWaiter(of: keysAtStake(for: waiter))
+    }
+
+    /// The keys of this shard that a waiter's command may change: a destination, and those it waits for that are there.
+    private func keysAtStake(for waiter: Waiter) -> [LockKey] {
+        let request = waiter.request
+        return waiter.command.keyIndices(in: request.arguments).compactMap { index in
+            let hash = own.shard.hash(request.arguments[index])
+            guard base.owner(of: request.arguments[index]) == base.id,
+                !waiter.wait.keys.contains(index)
+                    || own.shard.locate(request.arguments[index], hash, in: waiter.database) != nil
+            else { return nil }
+            return LockKey(hash: hash.rawValue)
+        }
     }
 
     /// Asks the kernel: the client's own core may not have seen yet that it has left.
@@ -126,34 +140,47 @@ extension CoreState {
         }
         var reply = ReplyWriter(version: waiter.version)
         waiter.account?.limit(&reply)
-        if let error = refusal(ofWoken: call) {
+        let error = refusal(ofWoken: call)
+        let block = own.locks.marks.isEmpty ? nil : own.joinBlock(forWaiterOf: keysAtStake(for: waiter), base)
+        if let error {
             reply.error(error)
         } else if own.effects.isOn {
             Executor.execute(call, on: &own.shard, reply: &reply, effects: &own.effects)
         } else {
             Executor.execute(call, on: &own.shard, reply: &reply)
         }
+        if let block {
+            own.endCollecting(for: block, base)
+            own.noteServed(block)
+        }
         waiter.account?.dropIfOverLimit(&reply)
-        if reply.takeWait() == nil { conclude(waiter, reply: reply.buffer.bytes) } else { release(waiter) }
+        guard let wait = reply.takeWait() else {
+            return conclude(waiter, reply: reply.buffer.bytes, after: block)
+        }
+        release(waiter, for: wait)
     }
 
     /// A retry on several cores is over.
-    mutating func concludeRetry(_ waiter: Waiter, for hash: KeyHash, reply: RawSpan, stillWaits: Bool) {
+    mutating func concludeRetry(_ waiter: Waiter, for hash: KeyHash, reply: RawSpan, wait: Wait?) {
         own.shard.awaited.setBusy(false, hash)
         // If it would still block, the pass goes on behind it; else two such waiters would take turns for ever.
-        if stillWaits { release(waiter) } else { conclude(waiter, reply: reply) }
+        if let wait { release(waiter, for: wait) } else { conclude(waiter, reply: reply) }
         serveOrDefer(hash, after: nil)
     }
 
-    private mutating func conclude(_ waiter: Waiter, reply: RawSpan) {
+    private mutating func conclude(_ waiter: Waiter, reply: RawSpan, after block: WaveBlock? = nil) {
         own.dequeue(waiter)
-        if waiter.origin == base.id { return finishWait(waiter, reply: reply, servedBy: base.id) }
+        if waiter.origin == base.id, block == nil {
+            return finishWait(waiter, reply: reply, servedBy: base.id)
+        }
         let (bytes, server) = (reply.copied(), base.id)
-        base.tell(waiter.origin) { $0.finishWait(waiter, reply: bytes.span.raw, servedBy: server) }
+        tell(waiter.origin, after: block) { $0.finishWait(waiter, reply: bytes.span.raw, servedBy: server) }
     }
 
     /// A claimed waiter goes on waiting, unless its end was asked for meanwhile.
-    private mutating func release(_ waiter: Waiter) {
+    private mutating func release(_ waiter: Waiter, for wait: Wait) {
+        waiter.isPreparing.store(wait.isPreparing, ordering: .relaxed)
+        if wait.isPreparing { own.waiterQueues.sweep(inMillis: 0, from: base.instant) }
         let outcome = waiter.release()
         if outcome == .ended {
             // Without a reason there, this core has ended it because the client hung up.
@@ -162,9 +189,9 @@ extension CoreState {
             }
         }
         base.tell(waiter.origin) {
-            if $0.blocking.waiters[waiter.socket] != nil {
-                $0.sendDeferredMessages(of: waiter.socket.index)
-            }
+            guard $0.blocking.waiters[waiter.socket] != nil else { return }
+            $0.sendDeferredMessages(of: waiter.socket.index)
+            $0.endWaitIfOverdue(waiter)
         }
         for core in waiter.cores where outcome == .wasMissed {
             base.tell(core) { $0.own.shard.awaited.noteWrite(toKeysOf: waiter.number) }

@@ -30,6 +30,7 @@ extension CoreState {
     /// newer elsewhere.
     @inline(never)
     mutating func giveUp(_ index: ConnectionIndex) {
+        guard blocking.waiters[clients.connections[index].socket]?.wait.onlyPrepares != true else { return }
         if !cancelWait(of: index, .clientLeft) { clients.closeAfterReply(index) }
     }
 

@@ -20,6 +20,9 @@ extension Core where Ring: ~Copyable {
         state.open(event.socket, descriptor: descriptor, through: origin)
         if ListenerIndex.isTLS(Int(event.count)) {
             state.clients.connections[event.socket.index].beginTLS()
+            if state.base.tuning.tls.userField != nil, let names = ring.peerNames(of: event.socket) {
+                state.logIn(event.socket.index, byCertificate: names)
+            }
         }
         if state.base.node.connections > state.entryRules.maxClients { makeRoom() }
         if state.letIn(event.socket.index, through: origin) { ring.startReceiving(event.socket) }

@@ -52,7 +52,7 @@ extension CoreState {
     mutating func settleReplies(_ index: ConnectionIndex) {
         if clients.connections[index].flags.contains(.hasWaitingReads) { placeMisses(index) }
         enforceLimits(index)
-        if clients.connections[index].flags.contains(anyOf: [.hasDependencies, .awaitsWatch]) {
+        if clients.connections[index].flags.contains(anyOf: [.hasDependencies, .awaitsWatch, .inWave]) {
             settleDependencies(index)
         }
         if clients.connections[index].outputBytes >= OutputSize.worthChecking { weighOutput(index) }

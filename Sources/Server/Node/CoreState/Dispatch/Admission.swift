@@ -16,41 +16,22 @@ extension CoreState {
         if let refusal = demand.refusal { return .refused(refusal) }
         if snapshots.isWalking, demand.flags.union(demand.pausesAs ?? []).contains(.write) { weighHeld() }
         if let flags = demand.pausesAs, pause.holds(flags) { return .paused }
+        guard var write = demand.write else { return .admitted }
         // During CLIENT PAUSE, keys are evicted only for the writes that were under way when it began.
-        guard let bytes = demand.bytesOverLimit, !pause.isTimed else { return .admitted }
-        var marks = WaitingWrites.Marks()
-        guard let sender = demand.sender else { return makeRoom(for: bytes, demand, marks: &marks) }
-        let earlier = own.memory.takeMarks(of: sender.offset, on: own.shard)
-        marks = earlier ?? marks
-        let admission = makeRoom(for: bytes, demand, marks: &marks)
-        guard case .later = admission else { return admission }
+        if pause.isTimed { (write.keepsKeys, write.isRefusable) = (true, false) }
+        let earlier = demand.sender.flatMap { own.memory.takeMarks(of: $0.offset, on: own.shard) }
+        var marks = earlier ?? WaitingWrites.Marks()
+        let waits = demand.mayWriteAnyGroup && !write.keepsKeys && waitsForAnyGroup(marks: &marks)
+        let admission = waits ? .later() : askLimits(for: write, marks: &marks)
+        guard case .later = admission, let sender = demand.sender else { return admission }
         return .later(place: own.memory.waiting.keep(marks, of: sender.offset, hasWaited: earlier != nil))
     }
 
-    private mutating func makeRoom(for bytes: Int, _ demand: Demand, marks: inout WaitingWrites.Marks)
-        -> Admission
-    {
-        // Such a script is refused only when it writes to a group that is full.
-        for group in demand.mayWriteAnyGroup ? own.memory.overfullGroups(on: &own.shard) : []
-        where askLimit(.group(group), for: PendingWrite(.request), marks: &marks) == .wait {
-            return .later()
+    /// Such work is refused only when it writes to a group that is full.
+    private mutating func waitsForAnyGroup(marks: inout WaitingWrites.Marks) -> Bool {
+        own.memory.overfullGroups(on: &own.shard).contains {
+            askLimit(.group($0), for: PendingWrite(.request), marks: &marks) == .wait
         }
-        var write = PendingWrite(demand.isCopy ? .copy : .request, bytes: bytes)
-        for group in demand.groups {
-            let verdict = askLimit(.group(group), for: write, marks: &marks)
-            if verdict == .refuse, demand.isImport, own.memory.groups.isNearItsMax(group, on: own.shard) {
-                continue
-            }
-            guard verdict == .go else { return verdict == .wait ? .later() : .groupIsFull(group) }
-        }
-        write.bytesToFit = demand.bytesToFit
-        var verdict = askLimit(for: write, marks: &marks)
-        if verdict == .refuse, demand.bytesToFit == 0, let group = demand.soleGroup {
-            verdict = own.memory.evictOwnKeys(
-                of: group, for: bytes, kind: demand.mayOutgrow ? .unbounded : .asSent, on: &own.shard,
-                at: base.moment)
-        }
-        return verdict == .go ? .admitted : verdict == .wait ? .later() : .lacksMemory
     }
 
     /// The demand of work with these flags, which a passive region refuses if it writes.
@@ -69,9 +50,8 @@ extension CoreState {
         case .refused(let error): return refuse(index, name ?? StatIndex(command), with: error)
         case .paused: return waitForEndOfPause(index, command)
         case .later(let place): return clients.postpone(index, at: place)
-        case .lacksMemory: return refuse(index, StatIndex(command), with: "\(Refusal.outOfMemory)")
-        case .groupIsFull(let group):
-            return refuse(index, name ?? StatIndex(command), with: own.memory.groups.refusalOfFull(group))
+        case .lacksMemory(let refusal):
+            return refuse(index, name ?? StatIndex(command), with: own.error(for: refusal))
         }
     }
 
@@ -89,7 +69,7 @@ extension CoreState {
     }
 }
 
-// Which memory limits are in a request's way. `makeRoom` deals with them.
+// Which memory limits are in a request's way. `askLimits` deals with them.
 extension CoreState {
     /// Whether a request brings data from another node or a backup.
     @inline(__always)

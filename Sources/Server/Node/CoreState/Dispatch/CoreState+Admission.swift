@@ -12,7 +12,7 @@ extension CoreState {
         isQueued: Bool = false
     ) -> Progress? {
         let isOverLimit =
-            profile.flags.contains(.denyOOM)
+            !profile.flags.isDisjoint(with: .addingData)
             ? own.isOverMemory(with: command, arguments, base)
             : isQueued && command.runsScript && own.isOverMemory(base)
                 && scripting.code.needs(of: command, arguments).contains(.denyOOM)
@@ -66,43 +66,20 @@ extension CoreState {
         if isQueued, profile.flags.contains(.noMulti) || Self.takesAllShards(command) {
             demand.pausesAs = nil
         }
-        let needsMemory = isOverLimit && (command.runsScript || flags?.contains(.denyOOM) == true)
-        var isTooLarge = needsMemory && !pause.isTimed && own.isTooLarge(command, arguments, base)
-        // Under `noeviction` that depends on what else is there, which expiry and compression may yet shrink.
-        if isTooLarge, base.tuning.eviction.policy == .noEviction,
-            case let bytes = arguments.byteCount + command.unpackedBytes(in: arguments),
-            bytes < base.tuning.maxMemory
-        {
-            (isTooLarge, demand.bytesToFit) = (false, bytes)
-        }
-        var groupError: String?
-        if needsMemory, !isTooLarge {
-            let keys = (isQueued ? .set : command).keyIndices(in: arguments).count
-            let bytes = arguments.byteCount + command.unpackedBytes(in: arguments)
-            demand.bytesOverLimit = PendingWrite.bytesBrought(byteCount: bytes, keys: keys)
-            (demand.sender, demand.isCopy) = (index, isCopy(index, command))
-            demand.isImport = cluster.isOn && clients.connections[index].id == cluster.routes.importClient
-            if own.memory.groups.areEnforced, !clients.isPrimaryLink(index) {
-                demand.groups = own.groupsWritten(by: command, arguments)
-                demand.soleGroup = own.soleGroupWritten(by: command, arguments)
-                demand.mayOutgrow = own.mayOutgrowRequest(command, arguments)
-                groupError = own.refusalOfOversized(command, arguments)
-                if groupError != nil { demand.bytesOverLimit = nil }
-            }
+        if isOverLimit, command.runsScript || flags?.isDisjoint(with: .addingData) == false {
+            let isImport = cluster.isOn && clients.connections[index].id == cluster.routes.importClient
+            var write = own.pendingWrite(
+                isImport ? .slot : isCopy(index, command) ? .copy : .request, of: command, arguments,
+                keys: (isQueued ? .set : command).keyIndices(in: arguments).count)
+            write.isRefusable = command.runsScript || flags?.contains(.denyOOM) == true
+            write.tooSmallLimit = own.tooSmallLimit(for: command, arguments, base)
+            if !clients.isPrimaryLink(index) { (demand.write, demand.sender) = (write, index) }
         }
         var admission = admit(demand)
-        if clients.dependsOnEarlierRequests(isTooLarge ? .lacksMemory : admission, of: index, base) {
-            return stopUntilAnswered(index)
-        }
-        if case .admitted = admission, let groupError {
-            return removeOverwrittenItem(index, command, arguments) ?? refuse(index, name, with: groupError)
-        }
+        if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
         switch admission {
-        case .groupIsFull:
-            if let progress = removeOverwrittenItem(index, command, arguments) { return progress }
-        case .admitted where isTooLarge, .lacksMemory:
-            return removeOverwrittenItem(index, command, arguments)
-                ?? report(.lacksMemory, to: index, command)
+        case .lacksMemory:
+            if let progress = runRefusedItem(index, command, arguments) { return progress }
         // As in Redis, a lack of memory is named before a failed snapshot.
         case .refused
         where demand.flags.contains(.denyOOM) && base.tuning.maxMemory > 0 && own.pressure(base).isOver

@@ -42,7 +42,6 @@ extension CoreState {
 
     /// Valkey's CLUSTER FLUSHSLOT, which the primary has sent, runs on all shards as TRIMSLOTS does.
     mutating func flushSlot(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
         let trim = Call(
             .trimslots, call.arguments, hash: .none, database: call.database, now: call.now, flags: call.flags
         )
@@ -91,6 +90,7 @@ extension CoreState {
                 requests.append(prepare(arguments, in: record.database ?? part.database, index))
             }
             base.statistics.cyclesMark = Cycles.now()
+            beginOrder(of: index)
             for request in requests {
                 let record = part.frame.records[records[records.startIndex]]
                 clients.connections[index].select(DatabaseIndex(number: record.database ?? part.database))

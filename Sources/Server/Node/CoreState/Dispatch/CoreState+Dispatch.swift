@@ -47,6 +47,7 @@ extension CoreState {
             return false
         }
         base.statistics.cyclesMark = began
+        if base.coreCount > 1 { beginOrder(of: index) }
         return true
     }
 
@@ -58,7 +59,7 @@ extension CoreState {
     /// All of `isPlain` but the conditions.
     @inline(__always)
     var isUnhindered: Bool {
-        !base.tuning.hasStrictOrder && !pause.isActive && !snapshots.isWalking
+        !pause.isActive && !snapshots.isWalking
             && monitors.isEmpty && !pause.isForTransaction && !base.tuning.limitsClients
     }
 
@@ -80,7 +81,7 @@ extension CoreState {
             case let profile = base.commands.profile(of: command), case .firstKey = profile.route,
             profile.accepts(argumentCount: arguments.count), command != .leaseGet, command != .restore,
             !caching.stampedePrefixes.isOn || !caching.protects(command, arguments),
-            !profile.flags.contains(.denyOOM) || !own.isOverMemory(with: command, arguments, base)
+            profile.flags.isDisjoint(with: .addingData) || !own.isOverMemory(with: command, arguments, base)
         else { return nil }
         if flags.contains(.restricted), !clients.isPermitted(index, command, arguments, base) { return nil }
         var servingCore: CoreID?
@@ -90,7 +91,15 @@ extension CoreState {
         } else if let slot = request.place.slot {
             servingCore = base.owner(of: slot)
         }
-        if profile.flags.contains(.write), !clients.connections[index].order.isEmpty { base.requestFence() }
+        if !clients.connections[index].order.isEmpty {
+            let isWrite = profile.flags.contains(.write)
+            followEarlierRequests(index, isWrite: isWrite)
+            if isWrite, writes(of: index) != .nothing,
+                way(of: index, for: .shares, isWrite: true, steps: .now) == .wait
+            {
+                return nil
+            }
+        }
         let call = Call(
             command, arguments, hash: request.hash, database: clients.connections[index].database,
             now: base.now,
@@ -114,10 +123,8 @@ extension CoreState {
             record.command = .tagApply
             return execute(record, arguments)
         }
-        if base.tuning.hasStrictOrder || !clients.connections[index].order.isEmpty,
-            !clients.keepsOrder(index, request, arguments, &base)
-        {
-            return stopUntilAnswered(index)
+        if !clients.connections[index].order.isEmpty {
+            followEarlierRequests(index, isWrite: mayWrite(request.command))
         }
         if clients.connections[index].flags.contains(anyOf: .hindering),
             let progress = checkBeforeDispatch(index, request, arguments)
@@ -162,6 +169,9 @@ extension CoreState {
             } else {
                 route(index, call, profile)
             }
+        if command.flushesAll(arguments), progress != .stopBefore {
+            noteFlush(by: clients.connections[index].socket)
+        }
         // Afterwards, as Redis: SELECT shows the database it has selected; and what has to wait is not shown twice.
         if !monitors.isEmpty, progress != .stopBefore { showMonitors(index, command, arguments) }
         return progress
@@ -172,9 +182,7 @@ extension CoreState {
     mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
-        if clients.connections[index].flags.contains(anyOf: [.hasDependencies, .inWave]),
-            let routed = routeBehind(index, call, profile)
-        {
+        if !clients.connections[index].order.isEmpty, let routed = routeBehind(index, call, profile) {
             return routed
         }
         if cluster.isOn, let routed = routeInCluster(index, call, profile) { return routed }
@@ -301,7 +309,7 @@ extension CoreState {
         base.outbox.chargeLast(in: lane, to: account)
     }
 
-    /// Sets a request aside if a step holds a key of it at the moment; nil if none does.
+    /// Sets a request aside if a step holds a key of it, and sends it with the wave if one is marked. Nil if it may run at once.
     private mutating func waitForLock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard !call.flags.contains(.holdsKeys) else { return nil }
         var list = own.borrowKeys()
@@ -315,6 +323,12 @@ extension CoreState {
                 && base.commands.profile(of: call.command).flags.contains(.write))
         // Its client's later writes go on, and whoever sees those must not find the old value in a copy.
         if !caching.copies.table.isEmpty { revokeCopies(writtenBy: call.command, call.arguments) }
+        guard own.locks.mustQueue(hasKeys ? list : nil) else {
+            forward(index, call, to: base.id, in: ownLane())
+            enterWave(index)
+            return .goOn
+        }
+        leaveChain(index)
         let account = clients.replyAccount(index, base)
         let asker = Asker.connection(
             clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))

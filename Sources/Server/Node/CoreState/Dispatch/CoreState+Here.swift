@@ -10,6 +10,10 @@ extension CoreState {
     ) -> Progress {
         if call.command == .publish || call.command == .spublish { return publishMessage(connection, call) }
         if call.command.runsScript { return beginScript(connection, call) }
+        if call.command == .script, clients.isPrimaryLink(connection) {
+            // A `FlushRecord`: a replica applies no other.
+            return controlPlane.runCommand(connection, .mcflush, call, on: &self)
+        }
         if call.command == .cluster, clients.isPrimaryLink(connection) { return flushSlot(connection, call) }
         let start = clients.beginReply(connection)
         var progress = Progress.goOn
@@ -40,6 +44,7 @@ extension CoreState {
         if case .stopBefore = progress { return progress }
         if control.clientCount != waitingBefore {
             nameWaitingCommand(index, call)
+            leaveChain(connection)
         } else {
             noteExecution(connection, of: index, replySince: start, call)
         }

@@ -22,7 +22,21 @@ extension CoreState {
         isChangingNode(index) ? base.tuning.access.users : entryRules.users
     }
 
-    // MARK: Logging out
+    // MARK: Logging in and out
+
+    /// `tls-auth-clients-user`: a new connection becomes the first enabled user that its certificate names, or else stays `default`.
+    mutating func logIn(_ index: ConnectionIndex, byCertificate certificate: CertificateNames) {
+        let names =
+            base.tuning.tls.userField == .uri ? certificate.uris : certificate.commonName.map { [$0] } ?? []
+        let users = users(for: index)
+        if let user = names.compactMap({ users[$0] }).first(where: \.isEnabled) {
+            clients.connections[index].become(user, isLogin: true)
+        } else if let name = names.last {
+            clients.recordDenial(
+                .unknownCertificate, user: String(decoding: name, as: UTF8.self), context: .toplevel,
+                client: clientDescription(index), base)
+        }
+    }
 
     /// For a new or reset connection: the default user, logged in if that needs no password.
     package mutating func logOut(_ index: ConnectionIndex) {

@@ -3,7 +3,7 @@ import Hooks
 import Wire
 
 /// Where a command with several keys, or for every shard, goes.
-private enum Way {
+private enum Target {
     /// It may block, so the connection waits for its outcome.
     case attempt
     /// It needs this core's shard alone.
@@ -20,7 +20,7 @@ extension CoreState {
     mutating func routeMany(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
-        switch way(of: call, profile, index) {
+        switch target(of: call, profile, index) {
         case .attempt: return attempt(index, call, profile)
         case .ownShard: return route(index, call, to: base.id)
         case .owner(let owner):
@@ -32,12 +32,14 @@ extension CoreState {
         case .shardByShard: return beginScan(index, call, profile)
         case .acrossCores(let division):
             let isSort = call.command.readsUndeclaredKeys(call.arguments)
-            if isSort, let progress = sortInStep(index, call, profile) { return progress }
+            if isSort, let progress = runInPlace(index, call, profile) { return progress }
             return cross(index, call, profile, division, .now)
         }
     }
 
-    private func way(of call: borrowing Call, _ profile: CommandProfile, _ index: ConnectionIndex) -> Way {
+    private func target(of call: borrowing Call, _ profile: CommandProfile, _ index: ConnectionIndex)
+        -> Target
+    {
         if mayBlock(call, profile) { return .attempt }
         if base.coreCount == 1, own.locks.isIdle || call.flags.contains(.holdsKeys) || profile.keys.first > 0
         {
@@ -62,19 +64,26 @@ extension CoreState {
         _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division,
         _ verdict: Dependencies.Verdict
     ) -> Progress {
-        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
-        let isBehindSteps = verdict == .behindSteps
-        if case .whole(let core) = division, !profile.isForEveryShard {
-            // A locking wave holds all its keys at once, so none of them could be evicted for the next.
-            if own.effects.isOn, mayOutgrowLimit(index, call) { return stopUntilAnswered(index) }
-            joinWave(index, call, profile, owner: CoreID(core), isBehindSteps: isBehindSteps)
-        } else if dividesInWave(index, call, profile, division) {
-            joinWave(index, call, profile, owner: nil, isBehindSteps: isBehindSteps)
-        } else if clients.connections[index].order.count >= clients.connections[index].resultWindow,
-            mayOutgrowLimit(index, call)
+        let (isWrite, isBehindSteps) = (profile.flags.contains(.write), verdict == .behindSteps)
+        var owner: CoreID?
+        if case .whole(let core) = division, !profile.isForEveryShard { owner = CoreID(core) }
+        if isWrite, owner == nil, announcesWrites, call.command.announcesSeveralKeys,
+            let progress = runInPlace(index, call, profile)
+        {
+            return progress
+        }
+        let need: InFlight.Need =
+            owner != nil || dividesInWave(index, call, profile, division) ? .shares : .locks
+        let way = way(of: index, for: need, isWrite: isWrite, steps: verdict, followsSteps: true)
+        if way == .inWave {
+            if let owner { notePlace(index, owner, isWrite: isWrite) }
+            joinWave(index, call, profile, owner: owner, isBehindSteps: isBehindSteps)
+        } else if way == .wait
+            || clients.connections[index].order.count >= clients.connections[index].resultWindow
+                && mayOutgrowLimit(index, call)
         {
             return stopUntilAnswered(index)
-        } else if !joinRelay(index, call, profile, verdict) {
+        } else if !joinRelay(index, call, profile) {
             beginStep(index, call, profile, verdict)
         }
         return .goOn
@@ -86,6 +95,7 @@ extension CoreState {
     ) -> Bool {
         if profile.readsByShard { return base.coreCount > 1 && !hasShards(index, for: call, profile) }
         return division == .byKey && !call.flags.contains(.holdsKeys)
+            && (!profile.flags.contains(.write) || dividesWrites)
             && own.mayDivideWrite(
                 of: call.arguments.bytes.byteCount, storesValues: call.command == .mset, base)
     }

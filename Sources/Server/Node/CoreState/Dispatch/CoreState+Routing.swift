@@ -211,7 +211,7 @@ extension CoreState {
             return nil
         }
         // It travels as mail even to this core, so nothing else of the connection may be under way.
-        guard clients.connections[connection].order.isEmpty else { return stopUntilAnswered(connection) }
+        if let waiting = waitForReplies(connection) { return waiting }
         if call.command.isContainer, refusesSubcommand(connection, call) { return .goOn }
         // Its handler has the keys checked.
         if call.command == .watch { return nil }

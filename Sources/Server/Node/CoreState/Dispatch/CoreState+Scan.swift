@@ -6,17 +6,12 @@ import Service
 import Synchronization
 import Wire
 
-// Commands that look into one shard after the other.
+// Commands that look into the shards without holding them, and may ask one again.
 extension CoreState {
     /// The next shard may be asked later, so only more of these commands may be in flight with it.
     mutating func beginScan(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
-        let isBehindScans =
-            clients.connections[index].flags.contains(.hasDependencies) && clients.mayAwaitMore(index, base)
-        guard clients.connections[index].order.isEmpty || isBehindScans else {
-            return stopUntilAnswered(index)
-        }
         clients.connections[index].lastCommand = StatIndex(call.command)
         if profile.route.merge == .cursor { scan(index, call) } else { draw(index, call) }
         return .goOn
@@ -52,6 +47,9 @@ extension CoreState {
     mutating func scanned(
         _ socket: SocketID, ticket: UInt32, shard: UInt16, _ index: Int, of body: borrowing HopBatch.Body
     ) {
+        guard body.requests[index].command != .randomkey else {
+            return drawn(socket, ticket: ticket, shard: shard, index, of: body)
+        }
         let reply = body.reply(index)
         let step = ScanFound.Step(socket: socket, ticket: ticket)
         var found = scans[step].take() ?? ScanFound()
@@ -92,77 +90,86 @@ extension CoreState {
         return Int(shard) + 1 < base.coreCount ? UInt64(shard) + 1 : 0
     }
 
-    /// RANDOMKEY: begins with a shard drawn by chance, and goes on to the next while a shard is empty.
+    /// RANDOMKEY asks every shard for a key and for its number of keys.
     private mutating func draw(_ index: ConnectionIndex, _ call: borrowing Call) {
-        let ticket = clients.awaitScan(index)
-        let bits = (base.statistics.chance ^ UInt64(ticket)) &* 0x9E37_79B9_7F4A_7C15
-        let first = UInt16(((bits >> 32) * UInt64(base.coreCount)) >> 32)
-        base.outbox.request(
-            call,
-            of: .drawing(
-                clients.connections[index].socket, ticket: ticket,
-                next: (first + 1) % UInt16(base.coreCount), empty: 0, isInSlowLog: false),
-            version: clients.connections[index].reply.version, in: .init(CoreID(rawValue: first)))
+        let (socket, ticket) = (clients.connections[index].socket, clients.awaitScan(index))
+        var found = ScanFound()
+        found.shardsLeft = base.coreCount
+        scans[ScanFound.Step(socket: socket, ticket: ticket)] = found
+        let part = Call(
+            call.command, call.arguments, hash: .none, database: call.database, now: call.now,
+            flags: call.flags.union(.retries))
+        for shard in 0..<UInt16(base.coreCount) {
+            base.outbox.request(
+                part,
+                of: .scanning(
+                    socket, ticket: ticket, shard: shard, goesOn: shard > 0, isInSlowLog: shard > 0),
+                version: clients.connections[index].reply.version, in: .init(CoreID(rawValue: shard)))
+        }
     }
 
-    /// A shard has answered RANDOMKEY.
-    mutating func drawn(
-        _ socket: SocketID, ticket: UInt32, next: UInt16, empty: UInt16, _ request: HopRequest,
-        _ reply: RawSpan
+    /// A shard has answered RANDOMKEY. Its key takes the place of the one found so far with the chance of its share of the keys.
+    private mutating func drawn(
+        _ socket: SocketID, ticket: UInt32, shard: UInt16, _ index: Int, of body: borrowing HopBatch.Body
     ) {
+        let (request, reply) = (body.requests[index], body.reply(index))
+        let step = ScanFound.Step(socket: socket, ticket: ticket)
+        guard var found = scans[step], case .element(let header) = ReplyElement.read(reply, at: 0) else {
+            preconditionFailure("a shard answers a draw that is under way")
+        }
+        if header.kind == .integer, clients.isCurrent(socket) {
+            return base.outbox.request(
+                body.call(of: request, at: base.now, base.tuning),
+                of: .scanning(
+                    socket, ticket: ticket, shard: shard, goesOn: true, isInSlowLog: request.asker.isInSlowLog
+                ),
+                version: request.version, in: .init(CoreID(rawValue: shard)))
+        }
+        if header.kind == .array, case .element(let count) = ReplyElement.read(reply, at: header.end) {
+            let weight = Int(Decimal.parse(reply.extracting(count.payload)) ?? 0)
+            found.count += weight
+            var bits =
+                (base.statistics.chance ^ UInt64(ticket) << 16 ^ UInt64(shard)) &* 0x9E37_79B9_7F4A_7C15
+            bits = (bits ^ bits >> 32) &* 0xD6E8_FEB8_6659_FD93
+            if found.count == 0 || bits.multipliedFullWidth(by: UInt64(found.count)).high < weight {
+                found.keys = reply.from(count.end).copied()
+            }
+        }
+        found.shardsLeft -= 1
+        scans[step] = found.shardsLeft > 0 ? found : nil
+        guard found.shardsLeft == 0 else { return }
         // A transaction that holds all keys sees no other's renames.
-        let rounds = request.flags.contains(.holdsKeys) ? 1 : 2
-        guard Int(empty) + 1 < rounds * base.coreCount,
-            case .element(let key) = ReplyElement.read(reply, at: 0),
-            key.isNull
-        else {
-            return fulfil(socket, ticket: ticket, with: reply)
+        guard found.keys.isEmpty, header.isNull, !request.flags.contains(.holdsKeys) else {
+            let key = found.keys
+            return fulfil(socket, ticket: ticket, with: key.isEmpty ? reply : key.span.raw)
         }
-        let goOn = { @Sendable (state: inout CoreState) in
-            state.drawNext(socket, ticket: ticket, next: next, empty: empty, request)
-        }
-        if Int(empty) + 1 != base.coreCount { return goOn(&self) }
-        let nothing = reply.copied()
-        ifEmpty(request.database) {
-            $0.fulfil(socket, ticket: ticket, with: nothing.span.raw)
-        } else: {
-            goOn(&$0)
-        }
+        drawAtOneMoment(socket, ticket: ticket, in: request.database, else: reply.copied())
     }
 
     /// Each shard was empty when it was asked. So is the database, unless a key has been renamed meanwhile, from a shard that was
-    /// asked late to one that was asked early: all are counted at one moment.
-    private mutating func ifEmpty(
-        _ database: DatabaseIndex, _ body: @escaping @Sendable (inout CoreState) -> Void,
-        else other: @escaping @Sendable (inout CoreState) -> Void
+    /// asked late to one that was asked early.
+    private mutating func drawAtOneMoment(
+        _ socket: SocketID, ticket: UInt32, in database: DatabaseIndex, else nothing: [UInt8]
     ) {
-        let count = KeyCount()
+        let answer = DrawnKey(nothing)
         beginStepOnAllShards { state in
-            count.value.add(state.own.shard.count(in: database), ordering: .relaxed)
+            let draw = state.own.shard.draw(
+                in: database, at: state.base.now, random: state.base.statistics.chance, mayPause: false)
+            guard case .found(let id) = draw else { return }
+            var writer = ReplyWriter(version: .v2)
+            writer.bulk(state.own.shard.key(of: id))
+            let bytes = writer.buffer.bytes.copied()
+            answer.reply.withLock { $0 = bytes }
         } finish: { state in
-            count.value.load(ordering: .relaxed) == 0 ? body(&state) : other(&state)
+            let reply = answer.reply.withLock { $0 }
+            state.fulfil(socket, ticket: ticket, with: reply.span.raw)
         }
-    }
-
-    /// Asks the next shard for a key.
-    private mutating func drawNext(
-        _ socket: SocketID, ticket: UInt32, next: UInt16, empty: UInt16, _ request: HopRequest
-    ) {
-        let name: [UInt8] = Array("RANDOMKEY".utf8)
-        let range = [ArgumentRange(offset: 0, length: UInt32(name.count))]
-        let call = Call(
-            request.command, Arguments(bytes: name.span.raw, ranges: range.span), hash: .none,
-            database: request.database, now: base.now, flags: request.flags)
-        base.outbox.request(
-            call,
-            of: .drawing(
-                socket, ticket: ticket, next: (next + 1) % UInt16(base.coreCount), empty: empty + 1,
-                isInSlowLog: request.asker.isInSlowLog),
-            version: request.version, in: .init(CoreID(rawValue: next)))
     }
 }
 
-/// Keys of all shards, added up by them.
-private final class KeyCount: Sendable {
-    let value = Atomic<Int>(0)
+/// The reply to RANDOMKEY, which any shard may replace.
+private final class DrawnKey: Sendable {
+    let reply: Mutex<[UInt8]>
+
+    init(_ reply: [UInt8]) { self.reply = Mutex(reply) }
 }

@@ -1,7 +1,7 @@
 import CacheTables
 import Reactor
 
-/// What a step of SCAN has found on the shards that it has come to the end of.
+/// What a step of SCAN has found on the shards that it has come to the end of, or RANDOMKEY on those that have answered.
 struct ScanFound {
     struct Step: FlatMapKey {
         private let socket: SocketID
@@ -15,6 +15,8 @@ struct ScanFound {
     var count = 0
     /// As bulks.
     var keys: [UInt8] = []
+    /// Those that RANDOMKEY waits for.
+    var shardsLeft = 0
 
     init() {}
 }

@@ -2,6 +2,7 @@ import CacheTables
 import Commands
 import Hooks
 import Reactor
+import Scripting
 import Service
 
 // The exclusive step: see `ExclusiveState`.
@@ -48,7 +49,7 @@ extension CoreState {
         guard base.coreCount > 1, base.mayLendShard, tracker(of: index)?.isKnownToAllCores != false else {
             return nil
         }
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index) { return waiting }
         guard let held = joinExclusiveStep(index, needing: shards)?.shards else {
             return awaitExclusiveStep(index, needing: shards)
         }
@@ -74,15 +75,18 @@ extension CoreState {
     /// Whether an admitted request may wait for a step, and be admitted again there.
     private var mayRunInPlace: Bool { base.conditions.isSubset(of: .readOnlyReplica) && !pause.isActive }
 
-    /// SORT with a pattern, on all shards directly. Nil if it has to be an ordered step.
+    /// Runs a command on borrowed shards: SORT with a pattern, or a write whose keyspace events must keep their order. Nil if it has to
+    /// go the usual way.
     @inline(never)
-    mutating func sortInStep(_ index: ConnectionIndex, _ asked: borrowing Call, _ profile: CommandProfile)
+    mutating func runInPlace(_ index: ConnectionIndex, _ asked: borrowing Call, _ profile: CommandProfile)
         -> Progress?
     {
         guard mayRunInPlace, !cluster.isOn, asked.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
             return nil
         }
-        let entry = enterExclusiveStep(index, needing: .all)
+        let reach: KeyReach = asked.command.readsUndeclaredKeys(asked.arguments) ? .unknown : .declared
+        let entry = enterExclusiveStep(
+            index, needing: shardsNeeded(by: asked.command, asked.arguments, reach: reach))
         guard entry == .goOn, let held = scripting.stepHolder else { return entry }
         defer { leaveExclusiveStep() }
         // Like all that runs in the step, it has the step's time: a wave that waits behind it may have no later one.

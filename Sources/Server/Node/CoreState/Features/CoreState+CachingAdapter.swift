@@ -138,7 +138,7 @@ extension CoreState {
             }
         guard isTracking else { return progress }
         own.endAttribution()
-        caching.tracksHop = false
+        (caching.tracksHop, caching.hasTrackedAtOnce) = (false, false)
         // `CLIENT CACHING` still applies when the command is tried again.
         if progress == .stopBefore { clients.connections[index].lastCommand = lastCommand }
         return progress
@@ -164,7 +164,7 @@ extension CoreState {
         {
             return nil
         }
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index) { return waiting }
         if owner != base.id, !caching.copies.table.isEmpty,
             !clients.connections[index].flags.contains(.asking),
             !cluster.isOn || cluster.target == .core(owner),
@@ -224,8 +224,8 @@ extension CoreState {
             }
             let keys = [Locks.Key(hash: batch.body.requests[0].hash.rawValue)]
             batch.mark = base.expiryPins.mark
-            if own.locks.areLocked(keys) {
-                own.locks.wait(batch, for: keys)
+            if own.locks.mustQueue(keys) {
+                own.queue(batch, for: keys)
             } else {
                 serveWaiting(batch)
             }
@@ -258,10 +258,13 @@ extension CoreState {
         )
         chooseExpiryView(for: plain.flags)
         let isSingle = Stampede.isSingleRead(plain.command, plain.arguments)
-        let way = ProtectedRead.choose(flags, isHere: isHere, isSingle: isSingle) {
-            hasDependencies(index, plain)
+        let way = ProtectedRead.choose(flags, isSingle: isSingle) {
+            verdictOfSteps(on: plain, of: index) != .now
         } mayHaveToFill: {
-            if isHere, own.locks.isIdle, Stampede.isPlainHit(plain, on: &own.shard) { return false }
+            if isHere, !flags.contains(.inWave), own.locks.isIdle, Stampede.isPlainHit(plain, on: &own.shard)
+            {
+                return false
+            }
             return clients.mayFill(plain.arguments[1], index, base)
         }
         switch way {
@@ -272,10 +275,10 @@ extension CoreState {
         }
         guard !lending.isHolding else { return clients.postpone(index) }
         let call = Stampede.marked(plain)
-        guard isHere else { return routeWithinLimit(index, call, profile) }
+        guard isHere, !flags.contains(.inWave) else { return routeWithinLimit(index, call, profile) }
         guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
         let batch = singleBatch(call, of: index)
-        serveAll(&batch.body, of: base.id, mayWait: true)
+        serveAll(batch)
         base.outbox.post(.replies(batch), to: base.id)
         return .goOn
     }
@@ -290,7 +293,7 @@ extension CoreState {
         guard !flags.contains(.takesMissReports), call.command == .mget || flags.contains(.memcached) else {
             return routeWithinLimit(index, call, profile)
         }
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index) { return waiting }
         let offset = clients.connections[index].reply.buffer.count
         let progress = routeWithinLimit(index, call, profile)
         guard progress != .stopBefore else { return progress }
@@ -329,7 +332,9 @@ extension CoreState {
     {
         let isAlone = clients.connections[index].order.isEmpty
         // A request for this core's own shard is forwarded only to stay behind others in the wave.
-        guard owner != base.id, call.command == .get || call.command == .leaseGet else {
+        guard owner != base.id, call.command == .get || call.command == .leaseGet,
+            way(of: index, for: .readCopy) == .here
+        else {
             revokeCopies(writtenBy: call.command, call.arguments)
             caching.copies.noteForwarded(by: index.offset, to: owner, isAlone: isAlone)
             return nil

@@ -47,7 +47,7 @@ extension CoreState {
         case .here: return nil
         case .refuse(let error): return reject(index, StatIndex(command)) { $0.error(error) }
         case .everywhere(let invalidation):
-            guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+            if let waiting = waitForReplies(index) { return waiting }
             cluster.spread(
                 invalidation, for: awaitClusterReply(index), clientAt: clients.tcpDescriptor(index))
             let call = Call(

@@ -11,12 +11,31 @@ extension CoreState {
         own.evictAndCompact(at: pace, &base)
     }
 
-    /// Asks a limit about a write: reclaims what has expired, compresses, evicts, and only then refuses.
+    /// Asks the limits that a write is under, one after the other, until one does not let it go.
+    mutating func askLimits(for write: PendingWrite, marks: inout WaitingWrites.Marks) -> Admission {
+        if let limit = write.tooSmallLimit,
+            WriteVerdict(for: write, at: .hopeless, under: base.tuning.eviction.policy, with: Relief())
+                == .refuse
+        {
+            return .lacksMemory(MemoryRefusal(by: limit, isHopeless: true))
+        }
+        for place in 0...write.groups.count {
+            let limit = place < write.groups.count ? KeyScope.group(write.groups[place]) : .all
+            switch askLimit(limit, for: write, marks: &marks) {
+            case .go: continue
+            case .wait: return .later()
+            case .refuse: return .lacksMemory(MemoryRefusal(by: limit))
+            }
+        }
+        return .admitted
+    }
+
+    /// Asks one limit: reclaims what has expired, compresses, evicts, and only then refuses.
     @inline(never)
-    package mutating func askLimit(
-        _ scope: KeyScope = .all, for write: PendingWrite, marks: inout WaitingWrites.Marks
+    mutating func askLimit(
+        _ scope: KeyScope, for write: PendingWrite, marks: inout WaitingWrites.Marks
     ) -> WriteVerdict {
-        guard own.isOverLimit(of: scope, with: write.bytesToFit, base) else { return .go }
+        guard own.isOverLimit(of: scope, base) else { return .go }
         // Nothing is freed for it, and a full cache has many.
         if write.kind == .asSent, !mode.isImporting,
             own.memory.verdict(for: .asSent, above: scope, on: own.shard) == .go
@@ -24,18 +43,15 @@ extension CoreState {
             return .go
         }
         // The keys that go are no keys of the step that runs, so their DELs must not wait in its block.
+        own.leaveBlock(base)
         let isCollecting = own.journaling.isCollecting
         if isCollecting { own.swapCollector(base) }
         defer { if isCollecting { own.swapCollector(base) } }
         var write = write
-        (write.hasExpiredKeys, write.keepsKeys) = (own.reclaimExpired(base), mode.isImporting)
+        (write.hasExpiredKeys, write.keepsKeys) = (
+            own.reclaimExpired(base), write.keepsKeys || mode.isImporting
+        )
         if scope == .all, own.memory.needsClientCount(at: base.instant) { countClientBytes() }
         return own.admit(write, in: scope, marks: &marks, &base)
-    }
-
-    /// For a write that does not come again.
-    package mutating func askLimit(_ scope: KeyScope = .all, for write: PendingWrite) -> WriteVerdict {
-        var marks = WaitingWrites.Marks()
-        return askLimit(scope, for: write, marks: &marks)
     }
 }

@@ -38,15 +38,13 @@ extension CoreState {
     /// for their keys by then.
     mutating func publishMessage(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let socket = clients.connections[index].socket
-        if !clients.connections[index].order.isEmpty {
-            let followsOnlyMessages =
-                clients.connections[index].order.count == pubsub.unansweredCount(of: socket)
-            guard followsOnlyMessages || own.mayOvertakeReplies(call), clients.mayAwaitMore(index, base)
-            else {
-                return stopUntilAnswered(index)
-            }
-            if !followsOnlyMessages { base.requestFence() }
-        }
+        let followsOnlyMessages =
+            clients.connections[index].order.isEmpty
+            || clients.connections[index].order.count == pubsub.unansweredCount(of: socket)
+        let way = way(
+            of: index, for: followsOnlyMessages || own.mayOvertakeReplies(call) ? .message : .allReplies)
+        guard way != .wait else { return stopUntilAnswered(index) }
+        if !followsOnlyMessages { base.requestFence() }
         if pause.isTimed, mustPause(index, call.command, .write) { return .stopBefore }
         guard !clients.isPrimaryLink(index) else {
             // Nobody reads the number of receivers, so the other cores need not answer.
@@ -74,12 +72,14 @@ extension CoreState {
         sendToOtherNodes(message, from: index)
         holdPushes(of: index)
         defer { releasePushes(of: index) }
-        let receivers = deliver(message)
+        // A subscriber on this core could otherwise read before the connection's requests in the wave have run.
+        let isBehind = way == .inWave && !pubsub.subscriptions.isEmpty
+        let receivers = !isBehind && pubsub.deliversAtOnce(message) ? deliver(message) : nil
         let start = clients.beginReply(index)
         clients.connections[index].lastCommand = StatIndex(call.command)
         noteExecution(index, of: StatIndex(call.command), replySince: start, call)
         let awaitsBus = usesBus && !cluster.takesMessagesAtOnce
-        if pubsub.canAnswerAtOnce(socket, for: message, awaitsBus: awaitsBus) {
+        if let receivers, pubsub.canAnswerAtOnce(socket, awaitsBus: awaitsBus) {
             clients.connections[index].reply.integer(receivers)
             endReply(index, since: start)
         } else {
@@ -100,8 +100,11 @@ extension CoreState {
 
     /// Delivers on all cores a message whose receivers are not counted.
     package mutating func broadcast(_ message: Publication) {
-        _ = deliver(message)
-        if !pubsub.forward(message) { performPubSubActions() }
+        if pubsub.deliversAtOnce(message) {
+            _ = deliver(message)
+        } else if !pubsub.forward(message) {
+            performPubSubActions()
+        }
     }
 
     private mutating func publishKeyEvents() {
@@ -226,6 +229,14 @@ extension CoreState {
     private mutating func performPubSubActions() {
         while !pubsub.actions.isEmpty, let action = pubsub.actions.next() {
             switch perform(action, deliver: { $0.receivePubSub($1) }) {
+            case .sendInOrder(let message, let cores):
+                base.office.needsFence = true
+                for core in cores.lazy.map({ CoreID($0) }) {
+                    let call = ControlCall(origin: base.id, question: 0, core: core) {
+                        $0.receivePubSub(message)
+                    }
+                    base.outbox.postInOrder(.control(call), to: core)
+                }
             case .deliver(let batch, let messages):
                 let receivers = messages.map { deliver($0) }
                 pubsub.acknowledge(batch, receivers: receivers)

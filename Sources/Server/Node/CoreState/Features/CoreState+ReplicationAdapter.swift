@@ -99,7 +99,10 @@ extension CoreState {
             own.shard.observation.leases.voidAll { _, _ in true }
         }
         // The limits begin to hold, and compression may not have got to the former primary's last writes.
-        if own.shard.isReplica, !replication.isReplica { own.memory.noteCopy(at: base.instant) }
+        if own.shard.isReplica, !replication.isReplica {
+            own.memory.noteCopy(at: base.instant)
+            pause.isForFlush = base.node.persistence.isFlushOverdue(atMillis: base.now.rawValue)
+        }
         own.shard.isReplica = replication.isReplica
         own.shard.keepsExpired = pause.isTimed || replication.keepsExpiredKeys
         // An import's last command has left the shard showing expired keys.
@@ -147,7 +150,7 @@ extension CoreState {
         guard clients.connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else {
             return nil
         }
-        guard clients.connections[index].order.isEmpty else { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index) { return waiting }
         clients.connections[index].holdReplies(for: .replicas)
         replication.holdWrites(
             of: clients.connections[index].socket, replyStart: clients.connections[index].reply.buffer.count)

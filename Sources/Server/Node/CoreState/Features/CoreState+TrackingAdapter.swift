@@ -20,6 +20,7 @@ extension CoreState {
         guard isTracked else { return }
         caching.tracksHop =
             base.coreCount > 1 && !lending.isHolding && clients.travelsInWave(index, call, profile, base)
+        caching.hasTrackedAtOnce = !caching.tracksHop
         if !caching.tracksHop { track(call, of: index, for: ClientAddress(client, on: base.id)) }
     }
 

@@ -11,17 +11,16 @@ enum ProtectedRead {
 
     /// The closures are called only if their answer matters.
     /// - Parameters:
-    ///   - isHere: this core owns its first key.
     ///   - sharesKeys: its client has a step in flight for one of its keys.
     ///   - mayHaveToFill: the key may be missing, and the client may write it.
     static func choose(
-        _ flags: Connection.Flags, isHere: Bool, isSingle: Bool, sharesKeys: () -> Bool,
+        _ flags: Connection.Flags, isSingle: Bool, sharesKeys: () -> Bool,
         mayHaveToFill: () -> Bool
     ) -> ProtectedRead {
         guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
             !flags.contains(.shared) || flags.contains(.takesMissReports)
         else { return .plain }
-        if sharesKeys() || isHere && flags.contains(.inWave) { return .afterReplies }
+        if sharesKeys() { return .afterReplies }
         return !isSingle ? .keyByKey : mayHaveToFill() ? .marked : .plain
     }
 }

@@ -96,8 +96,8 @@ extension CoreState {
     /// Begins a step when every core has handled the mail that any core had sent to it before this call. In two questions:
     ///
     /// 1. Each core ends its turn with a fence, which has an envelope for every core that has had requests from it since its last fence
-    ///    (`PostOffice`, rule 1). Its answer is behind the same fence, so with the last answer all those fences are complete.
-    /// 2. Each core answers once more. It opens that question after the envelopes of complete fences (rule 4; a fenced question has a
+    ///    (`PostOffice`, rule 1). Its answer is behind the same fence, so with the last answer all those fences are sealed.
+    /// 2. Each core answers once more. It opens that question after the envelopes of sealed fences (rule 4; a fenced question has a
     ///    later time), and those after their senders' earlier mail. This core's own mail is ahead of the question anyway.
     ///
     /// A call that such mail has launched is posted no later than that answer, so it is ordered before the step too.

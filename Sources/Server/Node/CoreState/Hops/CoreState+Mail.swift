@@ -8,7 +8,7 @@ extension CoreState {
     /// Passes a turn's writes to the read copies, the journal and subscribers, before any other core or client can learn of them.
     @inline(__always)
     mutating func prepareMail() {
-        if !ordering.locking.isEmpty || !ordering.relay.isEmpty { launchOpenSteps() }
+        if !ordering.relay.isEmpty { launchRelay() }
         advanceCaching()
         own.publishEffects(base)
         if pubsub.hasWork || !own.shard.events.isEmpty { flushMessages() }
@@ -16,7 +16,7 @@ extension CoreState {
 
     /// Puts the turn's messages into the inboxes; `outbox.posted` then lists their recipients.
     mutating func publishMail() {
-        ordering.waves.close(isLocking: false)
+        ordering.waves.close(isStep: false)
         own.noteGate(&base)
         base.statistics.counters.messagesSent &+= UInt64(base.outbox.publish(through: &base.office))
     }
@@ -101,9 +101,15 @@ extension CoreState {
         #if DEBUG
             base.office.witness?(copy message)
         #endif
+        handle(message)
+    }
+
+    @inline(__always)
+    mutating func handle(_ message: consuming Message) {
         switch consume message {
         case .requests(let batch): serve(batch)
         case .replies(let batch): deliver(batch)
+        case .appended(let block): noteAppended(block)
         case .step(let message, let step): receive(message, of: step)
         case .control(let call):
             guard let call = call as? ControlCall else { preconditionFailure("a control call is Node's") }
@@ -116,6 +122,7 @@ extension CoreState {
     /// Hands each reply of a batch that has come back to whoever asked for it.
     mutating func deliver(_ batch: HopBatch) {
         precondition(batch.origin == base.id, "a batch comes home")
+        if batch.block != nil, holdReplies(of: batch) { return }
         // A SCAN or RANDOMKEY in a transaction goes on to the next shard, and must do so at the time of that transaction.
         let stopped = batch.timeOfHolders.map { base.clock.stop(at: $0) }
         deliverAll(batch.body)
@@ -131,9 +138,13 @@ extension CoreState {
         clients.hopReplyBytes &+= ((count > 1 ? bytes / count : bytes) &- clients.hopReplyBytes) / 4
         body.releaseCharges()
         if count == 1, body.requests[0].command == .leaseGet, refusesLeaseReply(in: body) { return }
+        deliver(0..<count, of: body)
+    }
+
+    mutating func deliver(_ requests: Range<Int>, of body: borrowing HopBatch.Body) {
         // If all of its shares have been set aside, their wave may be over by now.
-        var (index, hasShares) = (0, false)
-        while index < count {
+        var (index, hasShares) = (requests.lowerBound, false)
+        while index < requests.upperBound {
             switch body.requests[index].asker {
             case .nobody: break
             case .share(_, let share, _, _):
@@ -143,7 +154,7 @@ extension CoreState {
                     answer(request: request, of: body.wave)
                 }
             case .connection(let socket, _) where !body.hasPins && clients.takesRepliesAtOnce(socket):
-                let end = deliverRun(from: index, of: body, to: socket)
+                let end = deliverRun(from: index, before: requests.upperBound, of: body, to: socket)
                 if end > index { index = end &- 1 } else { deliverOne(index, of: body) }
             default: deliverOne(index, of: body)
             }
@@ -155,11 +166,13 @@ extension CoreState {
     /// Delivers the ordinary replies that follow each other for one connection, and looks at the connection once for all of them.
     /// Returns where they end.
     @inline(__always)
-    private mutating func deliverRun(from first: Int, of body: borrowing HopBatch.Body, to client: SocketID)
+    private mutating func deliverRun(
+        from first: Int, before end: Int, of body: borrowing HopBatch.Body, to client: SocketID
+    )
         -> Int
     {
         var index = first
-        while index < body.requests.count, case .connection(client, let ticket) = body.requests[index].asker,
+        while index < end, case .connection(client, let ticket) = body.requests[index].asker,
             !body.requests[index].flags.contains(.mayBlock)
         {
             if index == first { clients.lendBuffer(client.index) }
@@ -203,8 +216,6 @@ extension CoreState {
             takeRepeat(body.reply(index), number, of: socket)
         case .scanning(let socket, let ticket, let shard, _, _):
             scanned(socket, ticket: ticket, shard: shard, index, of: body)
-        case .drawing(let socket, let ticket, let next, let empty, _):
-            drawn(socket, ticket: ticket, next: next, empty: empty, request, body.reply(index))
         }
     }
 }

@@ -16,13 +16,17 @@ extension CoreState {
             base.clock.stop(at: $0)
         }
         batch.body.mayPin = true
-        serveAll(&batch.body, of: batch.origin, mayWait: false)
+        if batch.block != nil { own.blocks.unservedCount -= 1 }
+        let mayJoin = own.beginServing(batch, hasWaited: true)
+        serveAll(&batch.body, of: batch.origin, mayWait: false, mayJoin: mayJoin)
+        own.leaveBlock(base)
         base.expiryPins.end(batch.expiryPin.take())
         if let stopped {
             base.clock.resume(stopped)
             // Blocked clients were not served while the clock was stopped.
             serveWaiters()
         }
+        if mayJoin { own.endServing(batch, base) }
         base.outbox.post(.replies(batch), to: batch.origin)
     }
 

@@ -46,6 +46,9 @@ extension CoreState {
                 if let error = replayFunctionChange(arguments) {
                     throw replay.failure(of: record, "'FUNCTION' answers: \(error.text)")
                 }
+            case .scheduleFlush:
+                base.node.persistence.flushDueMillis.store(
+                    FlushRecord.dueMillis(in: arguments) ?? 0, ordering: .relaxed)
             case .skip: replay.skip(record, arguments)
             case .removeKey: replay.removeKey(record, arguments, on: &own.shard, at: base.now)
             }

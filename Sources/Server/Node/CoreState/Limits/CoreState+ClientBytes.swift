@@ -1,5 +1,6 @@
 import Buffers
 import Hooks
+import Keyspace
 import MemoryBudget
 
 // What the connections and their scripts take: it counts toward `maxmemory`, as in Redis, so that the process stays within it.
@@ -38,6 +39,8 @@ extension CoreState {
                 arriving.add(request.bufferBytes, awaiting: request.length)
             }
         }
+        let limit = Thresholds(base.tuning.maxMemory, cores: base.coreCount)
+        clients.requestBuffers.isScarce = limit.limit > 0 && sum + spare > limit.scarceBuffers
         own.memory.setClientBytes(sum, arriving: arriving.bytes, spare: spare, at: base.instant)
     }
 

@@ -6,12 +6,6 @@ import Reactor
 import Scripting
 import Wire
 
-/// Why an owner refuses a write. It cannot make one wait, since the write may hold the very keys that eviction needs.
-enum MemoryRefusal {
-    case nodeIsFull
-    case groupIsFull(Int)
-}
-
 // A write that runs later than it was admitted, or on another core, is judged again right before it runs: many may be on their way, and
 // each may grow far beyond its size.
 extension CoreState {
@@ -24,7 +18,8 @@ extension CoreState {
 
     @inline(__always)
     func needsMemory(_ index: ConnectionIndex, _ call: borrowing Call) -> Bool {
-        judgesMemory(of: index) && base.commands.profile(of: call.command).flags.contains(.denyOOM)
+        judgesMemory(of: index)
+            && base.commands.profile(of: call.command).deniesOOM(call.command, call.arguments)
             && !isCopy(index, call.command)
     }
 
@@ -34,24 +29,14 @@ extension CoreState {
         needsMemory(index, call) && own.mayOutgrowRequest(call.command, call.arguments)
     }
 
-    /// - Parameter soleGroup: the group that gets all of its `bytes`, if there is one.
-    private mutating func refusal(
-        of kind: WriteKind, in groups: [Int], soleGroup: Int? = nil, bytes: Int = 0
-    ) -> MemoryRefusal? {
-        let write = PendingWrite(kind)
-        for group in groups where askLimit(.group(group), for: write) == .refuse {
-            return .groupIsFull(group)
-        }
-        guard askLimit(for: write) == .refuse else { return nil }
-        guard let soleGroup, !own.memory.hasKeysToEvict(in: .all, with: own.shard) else { return .nodeIsFull }
-        let brought = PendingWrite.bytesBrought(byteCount: bytes, keys: 1)
-        let verdict = own.memory.evictOwnKeys(
-            of: soleGroup, for: brought, kind: kind, on: &own.shard, at: base.moment)
-        return verdict == .refuse ? .nodeIsFull : nil
+    /// An owner cannot make a write wait, since the write may hold the very keys that eviction needs.
+    private mutating func refusal(of write: PendingWrite) -> MemoryRefusal? {
+        var marks = WaitingWrites.Marks()
+        guard case .lacksMemory(let refusal) = askLimits(for: write, marks: &marks) else { return nil }
+        return refusal
     }
 
-    /// A limit is passed when a write of a batch is about to run. False if the write is refused. A share of a divided transaction cannot
-    /// be, since the other shards run theirs.
+    /// A limit is passed when a write of a batch is about to run. False if the write is refused.
     @inline(never)
     mutating func judgeWrite(at index: Int, _ body: inout HopBatch.Body) -> Bool {
         let (request, group) = (body.requests[index], body.group(at: index))
@@ -61,15 +46,15 @@ extension CoreState {
         noteSituation(
             "a write runs on a full node ahead of a step that has been granted the shard",
             if: own.locks.isWholeShardHeld)
-        let found = refusal(
-            of: own.mayOutgrow(group, in: body) ? .unbounded : .asSent,
-            in: own.groupsWritten(by: group, in: body, base),
-            soleGroup: request.attachment == nil
-                ? own.soleGroupWritten(by: request.command, body.arguments(of: request)) : nil,
-            bytes: Int(request.length))
-        guard let found, !request.asker.isShare else { return true }
-        if Self.removesItemOnFailure(request.command, body.arguments(of: request)) {
-            body.requests[index].command = .mcalter
+        let kind: WriteKind = own.mayOutgrow(group, in: body) ? .unbounded : .asSent
+        var write = own.pendingWrite(kind, of: request.command, body.arguments(of: request))
+        if request.attachment != nil || group.count > 1 {
+            (write.groups, write.payer) = (own.groupsWritten(by: group, in: body, base), nil)
+        }
+        write.isRefusable = !request.asker.isShare
+        guard let found = refusal(of: write) else { return true }
+        if let command = ShardOwner.commandOfRefused(request.command, body.arguments(of: request)) {
+            body.requests[index].command = command
             return true
         }
         refuse(at: index, &body, with: own.error(for: found))
@@ -85,8 +70,10 @@ extension CoreState {
         noteSituation(
             "a script that computes its keys meets a full group",
             if: script.script.reach != .declared && !groups.isEmpty)
-        for group in groups { _ = askLimit(.group(group), for: PendingWrite(.unbounded)) }
-        if askLimit(for: PendingWrite(.unbounded)) == .refuse { script.lacksMemory = true }
+        let write = PendingWrite(.unbounded)
+        var marks = WaitingWrites.Marks()
+        for group in groups { _ = askLimit(.group(group), for: write, marks: &marks) }
+        if refusal(of: write) != nil { script.lacksMemory = true }
     }
 
     // MARK: Results across cores
@@ -97,10 +84,7 @@ extension CoreState {
     /// The error for a result that does not fit.
     mutating func refusalOfResult(of command: CommandID, _ arguments: Arguments) -> String? {
         guard own.isOverMemory(base) else { return nil }
-        let found = refusal(
-            of: .result, in: own.groupsWritten(by: command, arguments),
-            soleGroup: own.soleGroupWritten(by: command, arguments))
-        return found.map { own.error(for: $0) }
+        return refusal(of: own.pendingWrite(.result, of: command, arguments)).map { own.error(for: $0) }
     }
 
     /// Before a visit of a relay. All of its results go to the same groups as this member's.

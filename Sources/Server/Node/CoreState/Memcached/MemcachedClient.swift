@@ -24,30 +24,23 @@ package final class MemcachedClient {
 }
 
 extension CoreState {
-    /// A write finds no room under `maxmemory`. A Memcached `set` still goes to its shard, which removes the old value and replies
-    /// with the error. Nil for all other commands.
-    mutating func removeOverwrittenItem(
-        _ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments
-    )
+    /// Sends a request that a limit has refused to its shard, if it has a `commandOfRefused`.
+    mutating func runRefusedItem(_ index: ConnectionIndex, _ command: CommandID, _ arguments: Arguments)
         -> Progress?
     {
         guard !clients.connections[index].flags.contains(.inTransaction),
-            Self.removesItemOnFailure(command, arguments)
+            let command = ShardOwner.commandOfRefused(command, arguments)
         else { return nil }
-        let profile = base.commands.profile(of: .mcalter)
+        let profile = base.commands.profile(of: command)
         if base.conditions.contains(.synchronous), let progress = holdReplyForReplicas(index) {
             return progress
         }
         let call = Call(
-            .mcalter, arguments, hash: own.shard.hash(arguments[1]),
+            command, arguments, hash: own.shard.hash(arguments[1]),
             database: clients.connections[index].database,
             now: base.now,
             flags: callFlags(index))
         return route(index, call, profile)
-    }
-
-    static func removesItemOnFailure(_ command: CommandID, _ arguments: Arguments) -> Bool {
-        ShardOwner.storeRequest(command, arguments)?.removesOnFailure == true
     }
 
     /// Whether a connection's common requests may be parsed in place, because `executePlain` will probably take them.
@@ -145,23 +138,40 @@ extension CoreState {
         guard !clients.connections[index].isLeaving, let client = clients.connections[index].memcached else {
             return
         }
-        var commands = clients.bufferPool.lend() ?? ByteBuffer()
+        var commands = bufferForCommands(of: client, receiving: bytes.byteCount)
         client.session.namesLaterKeys = caching.stampedePrefixes.isOn
         let login = MemcachedSession.Login(
             isDone: clients.connections[index].flags.contains(.authenticated),
             hasCommandsLeft: !clients.connections[index].queryBuffer.isEmpty)
         client.session.translateRequests(
             bytes, valueBytesMax: base.tuning.parserLimits.maxBulkLength, login: login, into: &commands)
+        clients.recycle(buffered: client.session.takeSpentBuffer(), base)
         own.shard.itemCounts.tooLarge &+= client.session.takeTooLargeCount()
         if clients.connections[index].queryBuffer.isEmpty, !commands.isEmpty {
             clients.connections[index].queryBuffer = QueryBuffer(commands, from: 0)
         } else {
             if !commands.isEmpty { clients.bufferInput(commands.bytes, for: index) }
-            clients.bufferPool.takeBack(commands, bytesMax: base.tuning.pooledBytesMax)
+            if RequestBuffers.owns(commands) {
+                clients.recycle(buffered: commands, base)
+            } else {
+                clients.bufferPool.takeBack(commands, bytesMax: base.tuning.pooledBytesMax)
+            }
         }
         guard client.session.pendingBytes > base.tuning.queryBufferLimit else { return }
         base.statistics.counters.queryBufferLimitDisconnections += 1
         requestClose(clients.connections[index].socket)
+    }
+
+    /// A large request gets two of `requestBuffers`: one to arrive in, and with its last bytes one for its command.
+    private mutating func bufferForCommands(of client: MemcachedClient, receiving count: Int) -> ByteBuffer {
+        let length = client.session.arrivingRequest.length
+        guard RequestBuffers.sizes.contains(length) else { return clients.bufferPool.lend() ?? ByteBuffer() }
+        client.session.preparePending { clients.requestBuffers.prepare(&$0, for: count, of: $1) }
+        var commands = ByteBuffer()
+        if case let all = client.session.pendingBytes + count, all >= length {
+            clients.requestBuffers.prepare(&commands, for: all + 1024, of: length)
+        }
+        return commands
     }
 
     /// Translates the replies that are about to be sent. False if nothing is left to send (`noreply`).

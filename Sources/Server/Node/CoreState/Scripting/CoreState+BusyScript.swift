@@ -76,7 +76,7 @@ extension CoreState {
     /// In each turn while a script is overdue: answers BUSY to all that waits for keys here. Its place stays in the lock table, empty.
     @inline(never)
     mutating func refuseWaiters() {
-        guard !own.locks.isIdle || exclusive.hasWaiting, let error = base.node.scripting.running.busyError
+        guard own.locks.hasSteps || exclusive.hasWaiting, let error = base.node.scripting.running.busyError
         else {
             return
         }
@@ -119,6 +119,7 @@ extension CoreState {
     private mutating func refuse(_ waiting: HopBatch, with error: String) {
         guard !waiting.body.isEmpty, !waiting.body.requests.contains(where: \.isRefusalExempt) else { return }
         base.expiryPins.end(waiting.expiryPin.take())
+        own.endStay(in: waiting.block.take())
         let batch = HopBatch(origin: waiting.origin)
         swap(&batch.body, &waiting.body)
         refuseAll(&batch.body, with: error)
@@ -127,6 +128,7 @@ extension CoreState {
 
     /// A script has waited for the shards that `hold` was to get.
     mutating func refuse(_ script: ScriptRequest, under hold: HeldLocks, with error: String) {
+        own.endStay(in: hold.block)
         letGo(of: hold)
         let (command, caller, ticket) = (script.command, script.caller, script.ticket)
         base.tell(script.origin) { $0.refuseWaiting(command, of: caller, ticket: ticket, with: error) }
@@ -159,7 +161,6 @@ extension Step {
     /// Those who wait for its replies, on its origin.
     fileprivate var clients: [SocketID] {
         switch work {
-        case .wave(let wave) where wave.command == nil: wave.clients
         case .relay(let relay): relay.askers.map(\.client)
         default: [client.socket]
         }

@@ -9,7 +9,6 @@ import Wire
 // EVAL, EVALSHA and FCALL on the caller's core: which script, whether it may run, and where.
 extension CoreState {
     mutating func beginScript(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
-        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
         var request: ScriptRequest
         do throws(ScriptError) {
             request = try self.request(index, call)
@@ -29,14 +28,17 @@ extension CoreState {
                 && declaresKeys,
             mayBorrowShards: base.mayLendShard, checksKeys: request.checksKeys != nil,
             mayPublish: request.script.mayPublish, awaitsReplies: !clients.connections[index].order.isEmpty)
-        let plan = ScriptPlan.choose(facts) {
-            declaresKeys
-                ? hasDependencies(index, call) : clients.connections[index].flags.contains(.hasDependencies)
-        }
+        let plan = ScriptPlan.choose(facts)
         request.isExclusive = plan.place != .owner
         if facts.isInTransaction || facts.spansCores { exclusive.isNeeded = true }
-        if plan.start == .afterReplies { return stopUntilAnswered(index) }
-        if plan.start == .behindFence { base.requestFence() }
+        let need: InFlight.Need =
+            plan.goesAlone
+            ? .allReplies
+            : request.mayJoinBlock || request.isReadOnly ? .shard(isOwn: core == base.id) : .locks
+        let steps = declaresKeys ? verdictOfSteps(on: call, of: index) : nil
+        guard way(of: index, for: need, isWrite: !request.isReadOnly, steps: steps) != .wait else {
+            return stopUntilAnswered(index)
+        }
         if plan.place == .exclusiveStep {
             let shards = shardsNeeded(by: call.command, arguments, reach: request.script.reach)
             holder = joinExclusiveStep(index, needing: shards)
@@ -63,6 +65,7 @@ extension CoreState {
             if runScript(consume request, arguments, under: holder, replying: .atOnce) { return .goOn }
             let ticket = clients.awaitPlace(index, for: call)
             scripting.suspended?.request.ticket = ticket
+            leaveChain(index)
         } else {
             if cluster.isOn, request.keyCount > 0, case let slot = Slot.of(key: arguments[3]),
                 cluster.routes.table.served.contains(Int(slot.rawValue))
@@ -82,20 +85,25 @@ extension CoreState {
     private mutating func send(
         _ request: ScriptRequest, _ call: borrowing Call, to core: CoreID, of index: ConnectionIndex
     ) {
+        if core == base.id, request.mayJoinBlock, !own.locks.marks.isEmpty { enterWave(index) }
+        if !request.mayJoinBlock { leaveChain(index) }
         if request.isExclusive {
             launch(holdShards(for: (request, RequestCopy(call.arguments)), on: core, shards: .all))
         } else if core == base.id, !clients.connections[index].flags.contains(.inWave) {
+            leaveChain(index)
             runLocalScript(request, call.arguments, replying: .later)
         } else {
             if core != base.id { base.statistics.counters.hops &+= 1 }
             let lane = lane(to: core, of: index)
             // The recipient works off fenced mail in one go anyway.
             base.outbox.request(call, request, in: lane, sharesBatch: base.office.needsFence)
+            // It may have to wait for the block of its batch, which must then await no request behind it.
+            if !request.mayJoinBlock, !base.isInCluster { base.outbox.seal(lane) }
         }
     }
 
-    /// For a script that runs on this core.
-    private func shardsNeeded(by command: CommandID, _ arguments: Arguments, reach: KeyReach) -> ShardSet {
+    /// For a script or command that runs on this core.
+    func shardsNeeded(by command: CommandID, _ arguments: Arguments, reach: KeyReach) -> ShardSet {
         guard reach == .declared else { return .all }
         var shards = ShardSet(base.id)
         for key in command.keyIndices(in: arguments) {
@@ -213,10 +221,11 @@ extension CoreState {
         var demand = demand(
             needs, pausesAs: request.isReadOnly || !clients.isPausable(index, call.command) ? nil : .write)
         if !request.isReadOnly, own.isOverMemory(base), !flags.contains(.allowOOM) {
-            demand.bytesOverLimit = PendingWrite.bytesBrought(
-                byteCount: call.arguments.byteCount, keys: request.keyCount)
+            let bytes = PendingWrite.bytesBrought(byteCount: call.arguments.byteCount, keys: request.keyCount)
+            demand.write = PendingWrite(.request, bytes: bytes)
             let keys = call.command.keyIndices(in: call.arguments)
-            demand.groups = own.memory.groups.limitedGroups(of: keys, in: call.arguments, on: own.shard)
+            demand.write?.groups = own.memory.groups.limitedGroups(
+                of: keys, in: call.arguments, on: own.shard)
             demand.mayWriteAnyGroup = request.script.reach != .declared && !call.flags.contains(.holdsKeys)
             if !call.flags.contains(.holdsKeys) { demand.sender = index }
         }
@@ -224,8 +233,9 @@ extension CoreState {
         let admission = admit(demand)
         if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
         switch admission {
+        case .admitted: return nil
         // Its first write to a full group is refused, if it gets there.
-        case .admitted, .groupIsFull: return nil
+        case .lacksMemory(let refusal) where refusal.limit != .all: return nil
         case .refused(let error): throw ScriptError(error)
         case .paused: return waitForEndOfPause(index, call.command)
         case .later(let place): return isInTransaction ? nil : clients.postpone(index, at: place)
@@ -239,4 +249,9 @@ extension CoreState {
             return nil
         }
     }
+}
+
+extension ScriptRequest {
+    /// Its keys are known, and all that it does to the journal is to write them.
+    var mayJoinBlock: Bool { script.reach == .declared && !script.mayPublish && !isExclusive }
 }

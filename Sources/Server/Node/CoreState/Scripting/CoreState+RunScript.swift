@@ -41,19 +41,20 @@ extension CoreState {
 
     /// Runs a script that needs only this shard, behind the steps that hold keys of it. Returns whether it has ended.
     @discardableResult
-    mutating func runLocalScript(_ request: ScriptRequest, _ arguments: Arguments, replying: ScriptReplying)
-        -> Bool
-    {
+    mutating func runLocalScript(
+        _ request: ScriptRequest, _ arguments: Arguments, in block: WaveBlock? = nil, replying: ScriptReplying
+    ) -> Bool {
         var request = request
-        guard mayRunWithoutLock(request, arguments) else {
-            launch(
-                holdShards(for: (request, RequestCopy(arguments)), on: base.id, shards: ShardSet(base.id)),
-                isDirect: true)
+        guard mayRunWithoutLock(request, arguments, passesMarks: block != nil) else {
+            let step = holdShards(
+                for: (request, RequestCopy(arguments)), on: base.id, shards: ShardSet(base.id))
+            step.work.heldLocks?.block = block
+            launch(step, isDirect: true)
             return false
         }
         judge(&request, arguments)
         base.followTime(to: Cycles.now())
-        return runScript(request, arguments, under: nil, replying: replying)
+        return runScript(request, arguments, under: nil, in: block, replying: replying)
     }
 
     /// Runs the script for which a hold has got its shards.
@@ -66,28 +67,38 @@ extension CoreState {
         judge(&request, copy.arguments)
         own.locks.setUnused(false, place)
         base.followTime(to: Cycles.now())
-        runScript(request, copy.arguments, under: hold, replying: .later)
+        runScript(request, copy.arguments, under: hold, in: hold.block, replying: .later)
     }
 
     /// Whether a script of this shard could take what it needs at once, should it have to stop halfway.
-    func mayRunWithoutLock(_ request: ScriptRequest, _ arguments: Arguments) -> Bool {
-        guard !own.locks.isIdle else { return true }
+    func mayRunWithoutLock(_ request: ScriptRequest, _ arguments: Arguments, passesMarks: Bool = false)
+        -> Bool
+    {
+        guard passesMarks ? own.locks.hasSteps : !own.locks.isIdle else { return true }
         // A core runs one script at a time, and a step that has kept only its keys may have more to run.
         guard request.script.reach == .declared, request.keyCount > 0, scripting.suspended == nil,
             scripting.narrowed?.state != .holding
         else { return false }
-        for key in 3..<(3 + request.keyCount)
-        where own.locks.isLocked(hash: own.shard.hash(arguments[key]).rawValue) {
-            return false
+        for index in 3..<(3 + request.keyCount) {
+            let key = LockKey(hash: own.shard.hash(arguments[index]).rawValue)
+            if passesMarks ? own.locks.mustQueue(key) : own.locks.isLocked(key) { return false }
         }
         return true
     }
 
     /// A script among the requests of another core. If it does not end at once, its reply travels alone.
     mutating func serve(_ script: ScriptRequest, at index: Int, _ body: inout HopBatch.Body) {
-        guard runLocalScript(script, body.arguments(of: body.requests[index]), replying: .inBatch) else {
+        let request = body.requests[index]
+        if script.mayJoinBlock, own.blocks.batch.block == nil, !own.locks.marks.isEmpty,
+            own.locks.marks.contains(anyOf: own.declaredKeys(of: script.command, body.arguments(of: request)))
+        {
+            own.makeBlock(base)
+        }
+        let block = script.mayJoinBlock ? own.beginStay() : nil
+        guard runLocalScript(script, body.arguments(of: request), in: block, replying: .inBatch) else {
             return body.requests[index].asker = .nobody
         }
+        body.requests[index].isHeld = block != nil
         body.replies.raw(scripting.reply.buffer.bytes)
         body.requests[index].writes = scripting.hasWritten
     }
@@ -127,7 +138,7 @@ extension CoreState {
     @discardableResult
     mutating func runScript(
         _ request: consuming ScriptRequest, _ arguments: Arguments, under holder: HeldLocks?,
-        replying: ScriptReplying
+        in block: WaveBlock? = nil, replying: ScriptReplying
     ) -> Bool {
         precondition(scripting.suspended == nil, "a core runs one script at a time")
         let interpreter = scripting.code.idleInterpreter(
@@ -140,7 +151,9 @@ extension CoreState {
             request: consume request, interpreter: interpreter, time: time,
             beganCycles: Cycles.now(),
             holder: holder)
-        if holder == nil, !own.locks.isIdle {
+        run.block = block
+        if let block { own.mark(own.declaredKeys(of: run.request.command, arguments), in: block) }
+        if holder == nil, own.locks.hasSteps {
             run.keysBesideSteps = (3..<(3 + run.request.keyCount)).map {
                 Locks.Key(hash: own.shard.hash(arguments[$0]).rawValue)
             }
@@ -277,11 +290,11 @@ extension CoreState {
             clients.connections[index].reply.raw(reply.buffer.bytes)
             endReply(index, since: start)
         case .inBatch: scripting.hasWritten = hasWritten
-        case .later where origin == base.id:
+        case .later where origin == base.id && run.block == nil:
             deliverScriptReply(reply.buffer.bytes, to: caller, ticket: ticket, hasWritten: hasWritten)
         case .later:
             let bytes = reply.buffer.bytes.copied()
-            base.tell(origin) {
+            tell(origin, after: run.block) {
                 $0.deliverScriptReply(bytes.span.raw, to: caller, ticket: ticket, hasWritten: hasWritten)
             }
         }
@@ -305,6 +318,11 @@ extension CoreState {
                 return
             }
             return pubsub.deferredCommands[run.request.caller.index, default: []] += messages
+        }
+        if let block = run.block {
+            own.endCollecting(for: block, base)
+            if let step = run.holder?.step { block.add(step.block) }
+            own.endStay(in: block)
         }
         if run.holder === scripting.stepHolder, let step = run.holder?.step {
             endScript(of: step)

@@ -129,6 +129,10 @@ extension CoreState {
         clients.connections[client].reply.limit = base.tuning.scripts.memoryLimit
         own.attributeWrites(to: run.request.caller, on: run.request.origin)
         defer { own.endAttribution() }
+        // The snapshot waits for the shards, which the script holds.
+        if command.flushesAll(call.arguments) || command == .mcflush, run.request.origin == base.id {
+            noteFlush(by: run.request.caller)
+        }
         return dispatch(call, profile, isHere: isHere)
     }
 
@@ -200,13 +204,13 @@ extension CoreState {
             }
         }
         if publishes { run.hasPublished = true }
-        if flags.contains(.denyOOM), own.isTooLarge(command, words, base), own.mayEvict(mode) {
-            throw ScriptError("\(Refusal.outOfMemory)")
-        }
-        if flags.contains(.denyOOM), words.byteCount > own.shard.entryBytesSure,
-            let error = own.refusalOfOversized(command, words)
+        // A script is stopped halfway only for a value that would be evicted, and all other keys before it.
+        if flags.contains(.denyOOM),
+            words.byteCount > min(own.shard.entryBytesSure, ShardOwner.surelyFittingBytes),
+            let limit = own.tooSmallLimit(for: command, words, base),
+            limit != .all || own.mayEvict(mode)
         {
-            throw ScriptError(error)
+            throw ScriptError(own.error(for: MemoryRefusal(by: limit, isHopeless: true)))
         }
         // Once it has written, it goes on to its end: half a script cannot be taken back.
         guard writes, !run.hasWritten else { return }
@@ -216,7 +220,7 @@ extension CoreState {
             throw ScriptError(error)
         }
         if run.request.lacksMemory, flags.contains(.denyOOM) { throw ScriptError("\(Refusal.outOfMemory)") }
-        if !run.request.script.flags.contains(.allowOOM),
+        if flags.contains(.denyOOM), !run.request.script.flags.contains(.allowOOM),
             let error = own.refusalByFullGroup(command, words, isJudged: run.request.needsMemory)
         {
             throw ScriptError(error)

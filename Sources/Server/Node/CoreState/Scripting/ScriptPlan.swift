@@ -1,4 +1,4 @@
-/// Where and when a script runs. Pure.
+/// Where a script runs. Pure.
 ///
 /// A script is atomic, and keeps its place in its client's pipeline. That is free if one core owns all of its keys: it travels there behind
 /// the client's earlier requests, like any command. Any other script has to hold several shards, and would overtake requests that are still
@@ -19,8 +19,6 @@ struct ScriptPlan: Equatable {
         case transaction
     }
 
-    enum Start { case now, behindFence, afterReplies }
-
     struct Facts {
         var isInTransaction = false
         var spansCores = false
@@ -34,18 +32,13 @@ struct ScriptPlan: Equatable {
     }
 
     let place: Place
-    let start: Start
     let goesAlone: Bool
 
-    /// - Parameter sharesKeys: it may touch keys of a step that its client has in flight. That is asked only if it matters.
-    static func choose(_ facts: Facts, sharesKeys: () -> Bool) -> ScriptPlan {
+    static func choose(_ facts: Facts) -> ScriptPlan {
         var place = facts.isInTransaction ? Place.transaction : .owner
         if place == .owner, facts.spansCores || facts.fitsOpenStep && !facts.awaitsReplies {
             place = facts.mayBorrowShards && !facts.checksKeys ? .exclusiveStep : .ownerWithLocks
         }
-        let goesAlone = place != .owner || facts.checksKeys || facts.mayPublish
-        let start: Start =
-            !facts.awaitsReplies ? .now : goesAlone || sharesKeys() ? .afterReplies : .behindFence
-        return ScriptPlan(place: place, start: start, goesAlone: goesAlone)
+        return ScriptPlan(place: place, goesAlone: place != .owner || facts.checksKeys || facts.mayPublish)
     }
 }

@@ -62,6 +62,8 @@ struct RunningScript {
     /// Holds its shards; nil while nobody else has had a chance to run.
     var holder: HeldLocks?
     var next = Next.event(.ticked)
+    /// The block of the batch that has brought it, which takes its records and awaits its end.
+    var block: WaveBlock?
     /// Its keys, if it has begun without a lock while steps held others.
     var keysBesideSteps: [Locks.Key]?
     /// Its EVAL or FCALL, once it has been suspended.

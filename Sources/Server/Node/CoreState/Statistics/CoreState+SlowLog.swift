@@ -37,7 +37,7 @@ extension CoreState {
     mutating func logSlow(
         _ cycles: UInt64, _ command: CommandID, _ arguments: Arguments, of socket: SocketID?
     ) {
-        logSlow(cycles, SlowRequest(command, arguments), of: socket)
+        logSlow(cycles, SlowRequest(command, arguments, within: base.tuning.traffic.entryLimits), of: socket)
     }
 
     mutating func logSlow(_ cycles: UInt64, _ words: SlowRequest, of socket: SocketID?) {

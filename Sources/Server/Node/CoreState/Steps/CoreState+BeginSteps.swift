@@ -45,11 +45,16 @@ extension CoreState {
         if account == nil, step.parent == nil { ordering.keepRecent(step) }
         if hasShards(index, for: call, profile) {
             let mayMoveData = profile.route == .multiKey && step.isWrite && step.parts.count > 1
-            guard mayMoveData, movesTooMuchForLoans(call) else { return runOnLoans(step) }
+            guard mayMoveData, movesTooMuchForLoans(call) else {
+                let first = own.shard.events.count
+                runOnLoans(step)
+                if own.shard.events.count > first + 1 { own.shard.events.sort(from: first, asIn: call) }
+                return
+            }
             // The transaction's later commands must not overtake this one.
             exclusive.activeClientHasShards = false
         }
-        withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: client.1) }
+        withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: client.1, $0.base) }
         let needsAllKeys = profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
         if verdict == .now, !needsAllKeys { send(step) } else { launch(step) }
     }
@@ -71,8 +76,7 @@ extension CoreState {
 
     /// Adds a command to the open `RelayBatch`, or returns false.
     mutating func joinRelay(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
-        _ verdict: Dependencies.Verdict
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
     ) -> Bool {
         guard profile.route == .multiKey, base.sharesSteps, !call.flags.contains(.holdsKeys) else {
             return false
@@ -83,7 +87,6 @@ extension CoreState {
             result = grown.first
             groups = own.memory.groups.limitedGroups(of: grown, in: call.arguments, on: own.shard)
         }
-        if verdict != .now { launchLockingWave() }
         // The results of a batch are judged alike.
         if result != nil, ordering.relay.groups ?? groups != groups { launchRelay() }
         let (version, width) = (clients.connections[index].reply.version, base.stripeWidth)
@@ -101,11 +104,13 @@ extension CoreState {
         if let account = clients.replyAccount(index, base) { ordering.relay.chargeLast(to: account) }
         let ticket = clients.awaitPlace(index, for: call)
         ordering.relay.noteAsker(clients.connections[index].socket, ticket: ticket)
-        withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: ticket) }
+        withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: ticket, $0.base) }
         if profile.flags.contains(.write) { base.node.multiWrites.begin(on: base.id) }
         return true
     }
 
+    /// At the end of the turn, and before a step that may depend on it.
+    @inline(never)
     mutating func launchRelay() {
         guard let relay = ordering.relay.take() else { return }
         let parts = relay.cores.map { Part(core: $0, keyIndices: []) }
@@ -115,20 +120,13 @@ extension CoreState {
                 isWrite: relay.batch.isWrite, origin: base.id, at: base.now))
     }
 
-    /// At the end of the turn, and before a step that may depend on them.
-    @inline(never)
-    mutating func launchOpenSteps() {
-        launchLockingWave()
-        launchRelay()
-    }
-
     var allShards: [Part] { (0..<base.coreCount).map { Part(core: CoreID($0)) } }
 
     /// Runs a `StepTask` on all shards: no write lies between what two of them see.
     /// - Parameters:
     ///   - keepsShards: everybody else waits until the step that is returned is let go. Nil is returned where nobody waits.
     ///   - mayStartJournal: the body may give the journal its first consumer. All cores hear of that before the step begins, since a
-    ///     write across cores that is ordered behind it has to leave its origin in a `LockingWave`.
+    ///     write across cores that is ordered behind it has to leave its origin with a `WaveBlock`.
     @discardableResult
     package mutating func beginStepOnAllShards(
         keepsShards: Bool = false, mayStartJournal: Bool = false, _ body: @escaping StepTask.Body,
@@ -166,11 +164,11 @@ extension CoreState {
 
     /// Sends a step on its way, behind all that this core has begun.
     package mutating func launch(_ step: Step, isDirect: Bool = false) {
-        launchOpenSteps()
+        launchRelay()
         send(step, isDirect: isDirect)
     }
 
-    /// Sends a step on its way, ahead of the locking wave and the relay that are still open.
+    /// Sends a step on its way, ahead of the relay that is still open.
     /// - Parameter isDirect: it involves one shard only, and need not stay behind steps that involve more.
     mutating func send(_ step: Step, isDirect: Bool = false) {
         base.statistics.counters.multiShardCalls += 1

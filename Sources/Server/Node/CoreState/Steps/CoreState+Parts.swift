@@ -13,7 +13,7 @@ extension CoreState {
         defer { own.endCollecting(for: step, base) }
         switch step.work {
         case .planned(let command, let planning): return run(phase, part, command, planning, of: step)
-        case .wave(let wave): return run(phase, part, wave, of: step)
+        case .divided(let work): return run(phase, part, work, of: step)
         case .applying: applyShares(of: part)
         case .hold(let hold):
             if let transaction = hold.transaction, isAborted(transaction) { return .aborted }
@@ -30,7 +30,7 @@ extension CoreState {
         own.publishEffects(base)
     }
 
-    // MARK: An MSET that is a wave of its own
+    // MARK: An MSET that is a step
     //
     // Only storing shows whether a shard has room for its share. So each keeps what the keys held before, and all give that back if one
     // of them has had no room.
@@ -46,7 +46,7 @@ extension CoreState {
             return .done
         }
         guard let replaced = MultiKey.storePairsForNow(share, on: &own.shard) else { return .noRoom }
-        (part.replaced, part.changedBy) = (replaced, [0])
+        (part.replaced, part.hasChanged) = (replaced, true)
         // Its keyspace events are made after its reply, but its invalidations must not come that late.
         for index in share.keyIndices where own.shard.observation.isActive {
             own.shard.noteChange(of: share.arguments[index], in: share.database.number)
@@ -185,7 +185,7 @@ extension CoreState {
             }
             // A side may still have it in its queues, so it is not reused.
             return refuseMembers(of: relay, with: error)
-        case .wave(let wave): return answer(wave, of: step)
+        case .divided(let work): return answer(work, of: step)
         case .applying(let phase): return conclude(phase, step)
         case .planned(let command, let planning):
             let moved = step.parts.reduce(0) { $0 + $1.bytesMoved }
@@ -200,7 +200,7 @@ extension CoreState {
         }
         for part in step.parts { part.charge?.release() }
         if case .planned(_, let planning) = step.work, let (waiter, key) = planning.retried {
-            return concludeRetry(waiter, for: key, reply: reply.buffer.bytes, stillWaits: wait != nil)
+            return concludeRetry(waiter, for: key, reply: reply.buffer.bytes, wait: wait)
         }
         note(step, reply: reply.buffer.bytes)
         if wait != nil, let command = step.work.command { base.takeBackCall(of: command.id) }

@@ -87,7 +87,7 @@ extension CoreState {
         let (place, holds) = own.locks.announce(step, keys: hasKeys ? list : nil)
         own.giveBack(&list)
         part.place = place
-        guard holds else { return }
+        guard holds, !own.awaitsMarks(step, base) else { return }
         arrive(step)
         if step.dependence == .alone || part.isLast { release(step) }
     }
@@ -142,8 +142,9 @@ extension CoreState {
 
     /// - Parameter ended: gets the steps that are to be released.
     private mutating func serve(_ grants: [Locks.Grant], ended: inout [Step]) {
-        for grant in grants {
+        for grant in own.inOrderOfArrival(grants) {
             switch grant {
+            case .step(let next) where own.awaitsMarks(next, base): break
             case .step(let next) where next.part(of: base.id).state == .refused: ended.append(next)
             case .step(let next):
                 own.locks.setUnused(false, next.part(of: base.id).place)
@@ -157,11 +158,15 @@ extension CoreState {
     /// A step that holds the whole shard keeps only these keys. Its earlier scripts may have written any other.
     mutating func narrow(_ step: Step, to keys: [Locks.Key]) {
         guard let place = step.part(of: base.id).place else { return }
-        var ended: [Step] = []
         scripting.narrowed = step.part(of: base.id)
-        serve(own.locks.narrow(place, to: keys), ended: &ended)
-        for step in ended { release(step) }
+        grant(own.locks.narrow(place, to: keys))
         serveDeferredWaiters()
+    }
+
+    mutating func grant(_ grants: [Locks.Grant]) {
+        var ended: [Step] = []
+        serve(grants, ended: &ended)
+        for step in ended { release(step) }
     }
 
     // MARK: A relay, whose sides need no origin between their phases

@@ -1,6 +1,7 @@
 import Buffers
 import Commands
 import Hooks
+import MemoryBudget
 import Reactor
 
 // EXEC: takes the keys, has the commands executed, lets the keys go.
@@ -16,11 +17,14 @@ extension CoreState {
             if clients.connections[index].flags.contains(.closing) { return .stopAfter }
         }
         let staysHere = clients.hasLostPermissions(index, for: transaction, base)
-        let isDivided = !staysHere && isDivisible(transaction)
-        let verdict =
-            isDivided
-            ? verdict(on: transaction, of: index) : clients.connections[index].order.isEmpty ? .now : .wait
-        guard verdict != .wait else { return stopUntilAnswered(index) }
+        let ordersEvents =
+            transaction.writes && announcesWrites && transaction.soleCore == nil && base.mayLendShard
+            && !clients.isPrimaryLink(index)
+        let isDivided = !staysHere && !ordersEvents && isDivisible(transaction)
+        let start = isDivided ? start(of: transaction, index) : nil
+        guard start != nil || !isDivided && way(of: index, for: .allReplies) == .here else {
+            return stopUntilAnswered(index)
+        }
         if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
         if !clients.isPrimaryLink(index), let progress = admit(index, transaction) { return progress }
         if transaction.changesNode, !isChangingNode(index) { return beginNodeChange(index, transaction) }
@@ -37,10 +41,14 @@ extension CoreState {
         case .underLocks: return nil
         case .onBorrowedShards: return execInPlace(index, transaction)
         case .byCost:
-            guard let shards = base.shardsWorthBorrowing(for: transaction.commands.body) else { return nil }
+            guard
+                let shards = base.shardsWorthBorrowing(
+                    for: transaction.commands.body, inAnyCase: ordersEvents)
+            else { return nil }
             return execInPlace(index, transaction, on: shards)
         case .divided:
-            execDivided(index, transaction, verdict)
+            guard let start else { preconditionFailure("only a divisible transaction is divided") }
+            execDivided(index, transaction, start)
             return .goOn
         }
     }
@@ -55,17 +63,21 @@ extension CoreState {
                 needs.union(transaction.flags).contains(.write) || transaction.pausesAsWrite && pause.isTimed
             if clients.isPausable(index, .exec) { demand.pausesAs = writes ? .write : .readonly }
             if transaction.needsMemory { needs.insert(.denyOOM) }
-            if !needs.isEmpty, own.isOverMemory(base) {
-                demand.bytesOverLimit = transaction.commands.body.requests.byteCount
-                demand.groups = own.groupsWritten(
+            if !needs.isEmpty || transaction.grows, own.isOverMemory(base) {
+                var write = PendingWrite(.request, bytes: transaction.commands.body.requests.byteCount)
+                write.groups = own.groupsWritten(
                     by: 0..<transaction.count, in: transaction.commands.body, base)
+                write.isRefusable = !needs.isEmpty
+                demand.write = write
             }
-            (demand.sender, demand.mayWriteAnyGroup) = (index, transaction.runsScripts)
+            (demand.sender, demand.mayWriteAnyGroup) = (index, transaction.runsScripts || transaction.grows)
         }
-        noteSituation("a group is full at EXEC", if: own.shard.isGroupStrained && !demand.groups.isEmpty)
+        noteSituation(
+            "a group is full at EXEC", if: own.shard.isGroupStrained && demand.write?.groups.isEmpty == false)
         let admission = admit(demand)
         if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
-        transaction.lacksMemory = if case .lacksMemory = admission { true } else { false }
+        transaction.lacksMemory =
+            if case .lacksMemory(let refusal) = admission { refusal.limit == .all } else { false }
         // A script without a shebang line runs on a full node, and is refused only when it adds data.
         if transaction.lacksMemory, !needs.contains(.denyOOM) { return nil }
         return report(admission, to: index, .exec)

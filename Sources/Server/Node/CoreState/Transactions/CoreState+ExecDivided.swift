@@ -15,31 +15,38 @@ extension CoreState {
             || own.mayDivideWrite(of: transaction.commands.body.requests.byteCount, storesValues: true, base)
     }
 
-    /// When a divisible transaction may leave.
-    mutating func verdict(on transaction: Transaction, of index: ConnectionIndex) -> Dependencies.Verdict {
-        let flags = clients.connections[index].flags
-        guard !clients.connections[index].order.isEmpty else { return .now }
-        guard clients.mayAwaitMore(index, base), !flags.contains(.awaitsWatch) || transaction.soleCore != nil
-        else {
-            return .wait
+    /// How a divisible transaction leaves, and what its connection's steps mean for it. Nil if it has to wait.
+    mutating func start(of transaction: Transaction, _ index: ConnectionIndex) -> DividedStart? {
+        let (flags, sole) = (clients.connections[index].flags, transaction.soleCore)
+        var steps = Dependencies.Verdict.now
+        if flags.contains(.hasDependencies) {
+            var keys = own.borrowKeys()
+            own.listKeys(of: transaction, in: &keys, base)
+            steps = clients.verdict(on: transaction.wantsAllKeys ? nil : keys, of: index, base)
+            own.giveBack(&keys)
         }
+        let fitsWave =
+            sole == nil
+            ? transaction.commands.body.requests.byteCount <= ShardOwner.waveBytesMax && !transaction.canAbort
+                && (!transaction.writes || dividesWrites)
+            : base.coreCount > 1 && clients.replyAccount(index, base) == nil && transaction.fitsBatch
+        let isHere = sole == base.id && !flags.contains(.inWave) && steps == .now
         // No shard can refuse its share, so this core must see what the earlier requests have stored.
-        if transaction.mayOutgrowRequests, judgesMemory(of: index), transaction.soleCore == nil {
-            return .wait
-        }
-        guard flags.contains(.hasDependencies) else { return .now }
-        var keys = own.borrowKeys()
-        defer { own.giveBack(&keys) }
-        own.listKeys(of: transaction, in: &keys, base)
-        let verdict = clients.verdict(on: transaction.wantsAllKeys ? nil : keys, of: index, base)
-        guard verdict == .behindSteps else { return verdict }
-        // A locking wave holds all its keys at once, so none of them could be evicted for the next.
-        let needsEviction = own.effects.isOn && transaction.mayOutgrowRequests && judgesMemory(of: index)
-        return needsEviction || !base.tuning.ordersMultiShardCalls ? .wait : verdict
+        let need: InFlight.Need =
+            sole == nil
+                && (flags.contains(.awaitsWatch) || transaction.mayOutgrowRequests && judgesMemory(of: index))
+                && !clients.connections[index].order.isEmpty
+            ? .allReplies : isHere ? .shard(isOwn: true) : fitsWave ? .shares : .locks
+        let way = way(
+            of: index, for: need, isWrite: transaction.mayWrite, steps: steps,
+            followsSteps: base.tuning.ordersMultiShardCalls)
+        return way == .wait ? nil : (way, fitsWave, steps == .behindSteps)
     }
 
+    typealias DividedStart = (way: InFlight.Way, fitsWave: Bool, isBehindSteps: Bool)
+
     mutating func execDivided(
-        _ index: ConnectionIndex, _ transaction: Transaction, _ verdict: Dependencies.Verdict
+        _ index: ConnectionIndex, _ transaction: Transaction, _ start: DividedStart
     ) {
         if clients.connections[index].flags.contains(.tracking) {
             beginTrackedExec(index, &transaction.commands.body)
@@ -49,76 +56,61 @@ extension CoreState {
         notePlace(index, sole ?? base.id, isWrite: transaction.writes)
         clients.connections[index].lastCommand = StatIndex(.exec)
         let account = clients.replyAccount(index, base)?.forTransaction()
-        let isBehindSteps = verdict == .behindSteps
-        let runsHere =
-            sole == base.id && !isBehindSteps && !clients.connections[index].flags.contains(.inWave)
+        let runsHere = start.way == .here
         if runsHere, !own.mustWait(transaction, base) {
             executeHere(transaction, index, account)
             return enforceLimits(index)
         }
-        let isLocking = needsLockingWave(
-            writesAcrossCores: transaction.writes && sole == nil, isBehindSteps: isBehindSteps)
-        let canAbort = !transaction.watched.isEmpty || transaction.routing.check != nil
-        let facts = DividedRoute.Facts(
-            owners: sole == nil ? .several : sole == base.id ? .thisCore : .anotherCore,
-            awaitsLocksHere: runsHere,
-            isBehindSteps: isBehindSteps, isLocking: isLocking, canAbort: canAbort,
-            fitsWave: sole == nil
-                ? transaction.commands.body.requests.byteCount <= ShardOwner.waveBytesMax
-                : base.coreCount > 1 && account == nil && transaction.fitsBatch)
-        if case let route = DividedRoute.choose(facts), route != .inWave {
-            return launchAlone(index, transaction, account, canAbort: canAbort, isDirect: route == .direct)
+        // A step with one owner takes its place there like a hop, unless it has to stay behind others.
+        guard transaction.routing.check == nil,
+            start.way == .inWave || runsHere && start.fitsWave && !own.locks.marks.isEmpty
+        else {
+            let isDirect = runsHere || sole != nil && sole != base.id && !start.isBehindSteps
+            return launchAlone(index, transaction, account, isDirect: isDirect)
         }
-        if isBehindSteps { followSteps(index, isLocking: isLocking) }
-        if isLocking { joinLockingWave(index, transaction) }
+        if start.isBehindSteps { followSteps(index) }
         if let sole {
-            hop(index, transaction, to: sole, in: lane(to: sole, of: index, isLocking: isLocking))
+            hop(index, transaction, to: sole, in: runsHere ? ownLane() : lane(to: sole, of: index))
+            if runsHere { enterWave(index) }
         } else {
-            divide(index, transaction, account, isLocking: isLocking)
+            divide(index, transaction, account, isStep: false)
         }
         base.outbox.recycle(transaction.commands)
-        if isLocking, !base.sharesSteps { launchLockingWave() }
     }
 
     /// Sends a transaction as a step of its own.
     /// - Parameter isDirect: it has one core, and takes its place there like a hop.
     private mutating func launchAlone(
-        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, canAbort: Bool,
-        isDirect: Bool
+        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isDirect: Bool
     ) {
-        launchOpenSteps()
-        joinLockingWave(index, transaction, isDirect: isDirect)
+        leaveChain(index)
+        if !isDirect {
+            var keys = own.borrowKeys()
+            own.listKeys(of: transaction, in: &keys, base)
+            clients.noteStep(of: index, on: transaction.wantsAllKeys ? nil : keys, base)
+            own.giveBack(&keys)
+        }
         if let sole = transaction.soleCore {
             let (exec, count, lane) = (
-                execRequest(index, transaction), transaction.count, base.outbox.lockingLane(of: sole)
+                execRequest(index, transaction), transaction.count, base.outbox.stepLane(of: sole)
             )
             base.outbox[lane].adopt(exec: exec, &transaction.commands.body)
             base.outbox[lane].charge(last: count, to: account)
         } else {
-            divide(index, transaction, account, isLocking: true)
-            for watch in transaction.watched.watches { _ = base.outbox.lockingLane(of: watch.core) }
+            divide(index, transaction, account, isStep: true)
+            for watch in transaction.watched.watches { _ = base.outbox.stepLane(of: watch.core) }
         }
         base.outbox.recycle(transaction.commands)
-        if canAbort { ordering.locking.transaction = transaction }
-        launchLockingWave(isDirect: isDirect)
-    }
-
-    private mutating func joinLockingWave(
-        _ index: ConnectionIndex, _ transaction: Transaction, isDirect: Bool = false
-    ) {
-        var member = LockingWave.Member(
-            commandCount: transaction.count, byteCount: transaction.commands.body.requests.byteCount,
-            isWrite: transaction.mayWrite, isReplayed: transaction.isReplayed)
-        if isDirect { return ordering.locking.add(member, of: clients.connections[index].socket) }
-        if hasStalledCores() { member.needsStalledCore = needsStalledCore(transaction.commands.body) }
-        var keys = own.borrowKeys()
-        defer { own.giveBack(&keys) }
-        own.listKeys(of: transaction, in: &keys, base)
-        joinLockingWave(index, member, keys: transaction.wantsAllKeys ? nil : keys)
-    }
-
-    private func needsStalledCore(_ queued: borrowing HopBatch.Body) -> Bool {
-        queued.requests.contains { needsStalledCore($0.command, queued.arguments(of: $0)) }
+        let work = DividedWork(
+            transaction: transaction.canAbort ? transaction : nil, number: ordering.waves.close(isStep: true),
+            awaitsAllLocks: transaction.canAbort
+                || !transaction.isReplayed && !base.node.scripting.running.isEmpty)
+        let step = Step(
+            .divided(work), flags: transaction.isReplayed ? .replays : [], parts: base.outbox.takeStepParts(),
+            isWrite: transaction.mayWrite, origin: base.id, at: base.now,
+            answering: (clients.connections[index].socket, 0, .v2))
+        ordering.keepRecent(step)
+        launch(step, isDirect: isDirect)
     }
 
     // MARK: On the connection's core

@@ -77,8 +77,10 @@ extension CoreState {
             requestClose(clients.connections[index].socket)
             return .stopAfter
         }
-        // Nothing makes it divisible again, so the owners of further keys are of no interest.
-        let division = transaction.division == .indivisible ? .indivisible : base.division(of: call, profile)
+        // Nothing makes it divisible again, so the owners of further keys are of no interest. FLUSHALL has to pass `execute`.
+        let division =
+            transaction.division == .indivisible || call.command == .flushall
+            ? .indivisible : base.division(of: call, profile)
         transaction.queue(
             call, profile, division.orWhole(on: base.id), from: clients.connections[index].socket,
             version: clients.connections[index].reply.version)
@@ -90,7 +92,6 @@ extension CoreState {
         {
             transaction.flags = transaction.flags.including(declared)
         }
-        if flags.contains(.denyOOM) { transaction.needsMemory = true }
         clients.connections[index].lastCommand = StatIndex(call)
         let start = clients.beginReply(index)
         clients.connections[index].reply.queued()

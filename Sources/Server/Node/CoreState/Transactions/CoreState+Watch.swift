@@ -15,8 +15,16 @@ extension CoreState {
         }
         // What it has written before may still wait for a lock.
         let isBehind = !clients.connections[connection].order.isEmpty
-        if isBehind, !clients.mayAwaitMore(connection, base) || own.isLocked(call) {
-            return stopUntilAnswered(connection)
+        if isBehind {
+            let keys = (1..<call.arguments.count).map {
+                LockKey(hash: own.shard.hash(call.arguments[$0]).rawValue)
+            }
+            let isOwn = (1..<call.arguments.count).contains { base.owner(of: call.arguments[$0]) == base.id }
+            let steps =
+                own.locks.mustQueue(keys) ? .behindSteps : clients.verdict(on: keys, of: connection, base)
+            guard way(of: connection, for: .watch(isOwn: isOwn), steps: steps) != .wait else {
+                return stopUntilAnswered(connection)
+            }
         }
         beginWatches(connection, call, isBehind: isBehind)
         clients.connections[connection].reply.ok()
@@ -56,7 +64,8 @@ extension CoreState {
 
     /// A WATCH among the requests of another core.
     mutating func serve(_ watch: Watch, at index: Int, _ body: inout HopBatch.Body, mayWait: Bool) {
-        guard mayWait, watch.keys.contains(where: { own.locks.isLocked(hash: $0.hash.rawValue) }) else {
+        guard mayWait, watch.keys.contains(where: { own.locks.mustQueue(LockKey(hash: $0.hash.rawValue)) })
+        else {
             return begin(watch)
         }
         let single = HopBatch(origin: watch.origin)
@@ -64,7 +73,7 @@ extension CoreState {
         single.body.attach(.watch(watch, isBehind: false))
         body.requests[index].asker = .nobody
         // For the whole shard, so that no later read overtakes it.
-        own.locks.wait(single, for: nil)
+        own.queue(single, for: nil)
     }
 
     private mutating func begin(_ watch: Watch) {

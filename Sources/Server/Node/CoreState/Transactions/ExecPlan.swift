@@ -26,36 +26,3 @@ enum ExecPlan {
         return facts.needsChecks ? .underLocks : .byCost
     }
 }
-
-/// How a divided transaction that cannot run at once travels to the owners of its keys. Pure.
-///
-/// The cheapest way is the turn's wave, which it shares with other clients' requests. But the members of a wave run without asking each other,
-/// so a transaction whose owners have to agree on aborting it needs messages of its own. So does one that is too large for a wave.
-///
-/// For example, `INCR a; INCR b` on two cores joins the wave. After `WATCH a` it goes alone: the owner of `b` has to hear whether `a` has changed.
-enum DividedRoute {
-    case inWave
-    /// As a step of its own.
-    case alone
-    /// The same, straight to its only owner.
-    case direct
-
-    enum Owners { case several, thisCore, anotherCore }
-
-    struct Facts {
-        var owners: Owners
-        /// Only the locks of other clients keep it from running on this core now.
-        var awaitsLocksHere = false
-        var isBehindSteps = false
-        var isLocking = false
-        var canAbort = false
-        var fitsWave = true
-    }
-
-    static func choose(_ facts: Facts) -> DividedRoute {
-        if facts.owners == .several { return facts.fitsWave && !facts.canAbort ? .inWave : .alone }
-        if facts.awaitsLocksHere { return .direct }
-        if facts.fitsWave, !(facts.canAbort && facts.isLocking) { return .inWave }
-        return facts.owners == .anotherCore && !facts.isBehindSteps ? .direct : .alone
-    }
-}

@@ -4,49 +4,39 @@ import Hooks
 
 // A wave on its origin: requests join it, and are divided among the owners of their keys.
 extension CoreState {
-    /// Starts a turn's wave. The previous wave has run on this core by now, or is waiting for locks.
-    @inline(__always)
-    mutating func beginWave() {
-        if !ordering.waves.members.isEmpty { releaseWaveMembers() }
-    }
-
-    private mutating func releaseWaveMembers() {
-        while let member = ordering.waves.members.popLast() {
-            if clients.isCurrent(member) { clients.connections[member.index].leaveWave() }
-        }
-    }
-
     /// From here on the connection's requests for this core's shard travel in the wave too.
+    @inline(__always)
     mutating func enterWave(_ index: ConnectionIndex) {
-        guard base.tuning.followsDependencies, clients.connections[index].enterWave() else { return }
-        ordering.waves.members.append(clients.connections[index].socket)
+        if base.tuning.followsDependencies { clients.connections[index].enterWave() }
     }
 
     /// The lane of the outbox that takes a connection's next request for a core.
     @inline(__always)
-    mutating func lane(to core: CoreID, of index: ConnectionIndex, isLocking: Bool = false) -> Outbox.Lane {
-        if isLocking { return base.outbox.lockingLane(of: core) }
+    mutating func lane(to core: CoreID, of index: ConnectionIndex, isStep: Bool = false) -> Outbox.Lane {
+        if isStep { return base.outbox.stepLane(of: core) }
         guard core == base.id, clients.connections[index].flags.contains(.inWave),
             base.tuning.ordersMultiShardCalls
         else {
             return .init(core)
         }
+        return ownLane()
+    }
+
+    @inline(__always)
+    mutating func ownLane() -> Outbox.Lane {
         base.office.needsFence = true
         return base.outbox.ownLane
     }
 
-    /// Whether a request travels in the `LockingWave`. With a journal, writes across cores do, and so do requests that follow a step.
-    /// Without one, a write across cores does while a long script runs, because only a step can be refused with BUSY on all cores at once.
-    @inline(__always)
-    func needsLockingWave(writesAcrossCores: Bool, isBehindSteps: Bool) -> Bool {
-        own.effects.isOn || own.journaling.startsExpected > 0
-            ? writesAcrossCores || isBehindSteps : writesAcrossCores && !base.node.scripting.running.isEmpty
+    /// Whether the shards may run their shares of a write without locks. Only a step can be refused with BUSY on all cores at once, and
+    /// a region stamps each write in a step of its own.
+    var dividesWrites: Bool {
+        base.node.scripting.running.isEmpty && (base.sharesSteps || !own.expectsJournal)
     }
 
     /// Sends the connection's open steps, so that its next request is ordered behind them.
-    mutating func followSteps(_ index: ConnectionIndex, isLocking: Bool) {
-        if isLocking { return launchRelay() }
-        launchOpenSteps()
+    mutating func followSteps(_ index: ConnectionIndex) {
+        launchRelay()
         enterWave(index)
     }
 
@@ -58,22 +48,13 @@ extension CoreState {
         isBehindSteps: Bool
     ) {
         let isWrite = profile.flags.contains(.write)
-        let isLocking =
-            needsLockingWave(writesAcrossCores: isWrite && owner == nil, isBehindSteps: isBehindSteps)
-            && !call.flags.contains(.holdsKeys)
-        if isBehindSteps { followSteps(index, isLocking: isLocking) }
-        if isLocking {
-            let member = LockingWave.Member(
-                byteCount: call.arguments.bytes.byteCount, isWrite: isWrite,
-                isReplayed: call.flags.contains(.replays), isVerbatim: isWrite && owner == nil,
-                needsStalledCore: hasStalledCores() && needsStalledCore(call.command, call.arguments))
-            withKeys(of: call) { $0.joinLockingWave(index, member, keys: $1) }
-        } else if call.flags.contains(.holdsKeys) {
+        if isBehindSteps { followSteps(index) }
+        if call.flags.contains(.holdsKeys) {
             // Inside a transaction there is no fence. The keys are noted as those of a step, so that later requests wait for this one.
-            withKeys(of: call) { $0.clients.noteStep(of: index, on: $1) }
+            withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, $0.base) }
         }
         if let owner {
-            forward(index, call, to: owner, in: lane(to: owner, of: index, isLocking: isLocking))
+            forward(index, call, to: owner, in: lane(to: owner, of: index))
         } else {
             let account = clients.replyAccount(index, base)
             let client = (
@@ -81,10 +62,9 @@ extension CoreState {
                 clients.connections[index].reply.version
             )
             if isWrite { base.statistics.counters.multiShardCalls &+= 1 }
-            let way: DividedWay = isLocking ? .locking : call.flags.contains(.holdsKeys) ? .held : .fenced
+            let way: DividedWay = call.flags.contains(.holdsKeys) ? .held : .fenced
             divide(call, profile, for: client, account: account, way: way)
         }
-        if isLocking, !base.sharesSteps { launchLockingWave() }
     }
 
     /// What keeps the shares of a divided command together.
@@ -93,8 +73,8 @@ extension CoreState {
         case fenced
         /// The locks of its transaction.
         case held
-        /// The locks of the open `LockingWave`, or of one that has only this command.
-        case locking, alone
+        /// The locks of its own step.
+        case alone
     }
 
     /// Gives each core that has keys of a command its share.
@@ -102,9 +82,9 @@ extension CoreState {
         _ call: borrowing Call, _ profile: CommandProfile, for client: Step.Client, account: OutputAccount?,
         way: DividedWay
     ) {
-        let (isWrite, isLocking) = (profile.flags.contains(.write), way == .locking || way == .alone)
+        let (isWrite, isStep) = (profile.flags.contains(.write), way == .alone)
         let wave = beginRequest(
-            client, isTransaction: false, isWrite: isWrite, isLocking: isLocking, isFenced: way == .fenced)
+            client, isTransaction: false, isWrite: isWrite, isStep: isStep, isFenced: way == .fenced)
         let (command, index) = (Int32(ordering.waves[wave].commands.count), client.socket.index)
         var request = HopRequest(call, of: .nobody, version: client.version)
         (request.writes, request.isTracked) = (isWrite, caching.tracksHop)
@@ -118,7 +98,7 @@ extension CoreState {
             } else if way == .fenced {
                 enterWave(index)
             }
-            let lane = lane(to: core, of: index, isLocking: isLocking)
+            let lane = lane(to: core, of: index, isStep: isStep)
             let share = ordering.waves[wave].addShare()
             request.asker = .share(client.socket, number: share, command: command, isFirst: part == 0)
             base.outbox.openBatch(in: lane, forWave: wave, timeOfHolders: call.timeOfHolders)
@@ -153,11 +133,12 @@ extension CoreState {
     /// Returns the number of the wave.
     @inline(__always)
     private mutating func beginRequest(
-        _ client: Step.Client, isTransaction: Bool, isWrite: Bool, isLocking: Bool, isFenced: Bool
+        _ client: Step.Client, isTransaction: Bool, isWrite: Bool, isStep: Bool, isFenced: Bool
     ) -> Int32 {
-        let wave = ordering.waves.open(isLocking: isLocking)
+        let wave = ordering.waves.open(isStep: isStep)
         // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { base.node.multiWrites.begin(on: base.id) }
+        if isWrite, isFenced, own.expectsJournal { base.outbox.makeRoomInBlock(forWave: wave) }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
         if isFenced, base.tuning.ordersMultiShardCalls {
             (base.office.needsFence, base.office.hasTimedWave) = (true, true)
@@ -169,7 +150,7 @@ extension CoreState {
 
     /// Gives each core one share of a transaction: an EXEC with the commands, or the parts of commands, whose keys that core owns.
     mutating func divide(
-        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isLocking: Bool
+        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isStep: Bool
     ) {
         let client: Step.Client = (
             clients.connections[index].socket, clients.awaitPlace(index, requestBytes: transaction.usedBytes),
@@ -177,10 +158,10 @@ extension CoreState {
         )
         base.statistics.counters.multiShardCalls &+= 1
         let wave = beginRequest(
-            client, isTransaction: true, isWrite: transaction.writes, isLocking: isLocking,
-            isFenced: !isLocking)
+            client, isTransaction: true, isWrite: transaction.writes, isStep: isStep,
+            isFenced: !isStep)
         var division = exchange(&ordering.execShares, with: ExecShares())
-        division.begin(wave: wave, client: client, isWrite: transaction.writes, isLocking: isLocking)
+        division.begin(wave: wave, client: client, isWrite: transaction.writes, isStep: isStep)
         divide(transaction.commands.body, index, &division, account)
         for (_, lane, exec) in division.shares {
             base.outbox[lane].endExec(at: exec)
@@ -232,10 +213,10 @@ extension CoreState {
         }
         if core != base.id {
             base.statistics.counters.hops &+= 1
-        } else if !exec.isLocking {
+        } else if !exec.isStep {
             enterWave(index)
         }
-        let lane = lane(to: core, of: index, isLocking: exec.isLocking)
+        let lane = lane(to: core, of: index, isStep: exec.isStep)
         let asker = Asker.share(
             exec.client.socket, number: ordering.waves[exec.wave].addShare(), command: -1,
             isFirst: exec.shares.isEmpty)

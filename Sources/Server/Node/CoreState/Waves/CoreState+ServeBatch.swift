@@ -14,16 +14,27 @@ extension CoreState {
         base.statistics.counters.hopsServed &+= UInt64(batch.body.requests.count)
         let stopped = batch.timeOfHolders.map { base.clock.stop(at: $0) }
         batch.body.mayPin = true
-        serveAll(&batch.body, of: batch.origin, mayWait: true)
+        serveAll(batch)
         servedBytes += batch.body.replies.buffer.count
         if let stopped { base.clock.resume(stopped) }
         let origin = batch.origin
         base.outbox.post(.replies(batch), to: origin)
     }
 
+    @inline(__always)
+    mutating func serveAll(_ batch: HopBatch) {
+        let mayJoin = own.beginServing(batch, hasWaited: false)
+        serveAll(&batch.body, of: batch.origin, mayWait: true, mayJoin: mayJoin)
+        if mayJoin { own.endServing(batch, base) }
+    }
+
     /// Executes all requests of a batch in their order, and writes the replies into the batch.
-    /// - Parameter mayWait: false if the requests' keys are locked for them, or have just become free.
-    mutating func serveAll(_ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool) {
+    /// - Parameters:
+    ///   - mayWait: false if the requests' keys are locked for them, or have just become free.
+    ///   - mayJoin: what `ShardOwner.beginServing` has returned.
+    mutating func serveAll(
+        _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool, mayJoin: Bool = false
+    ) {
         let (count, ahead) = (body.requests.count, own.shard.lookahead)
         if count > 1 { own.beginPrefetch(of: body.requests) }
         let firstAnswer = own.answerLengths.count
@@ -32,10 +43,12 @@ extension CoreState {
             if let next = ahead.entry(behind: index, of: count) { own.prefetchEntry(of: body.requests[next]) }
             if let next = ahead.value(behind: index, of: count) { own.prefetchValue(of: body.requests[next]) }
             if !body.requests[index].isServedApart,
-                own.locks.isIdle && !body.requests[index].needsMemory
+                !own.locks.hasSteps && !body.requests[index].needsMemory
                     || mayRun(at: index, &body, of: origin, mayWait: mayWait)
             {
-                if own.isPlain(at: index, in: body) {
+                if mayJoin {
+                    serveJoining(at: index, &body, of: origin, mayWait: mayWait)
+                } else if own.isPlain(at: index, in: body) {
                     serveOne(at: index, &body, of: origin, isPlain: true)
                 } else if body.requests[index].attachment == nil {
                     serveOne(at: index, &body, of: origin)
@@ -55,9 +68,31 @@ extension CoreState {
     private mutating func mayRun(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool)
         -> Bool
     {
-        if mayWait, !own.locks.isIdle, own.waitsForLock(at: index, &body, of: origin, &base) { return false }
+        if mayWait, own.locks.hasSteps, own.waitsForLock(at: index, &body, of: origin, &base) { return false }
         return !body.requests[index].needsMemory || !own.isOverMemory(base)
             || judgeWrite(at: index, &body)
+    }
+
+    @inline(never)
+    private mutating func serveJoining(
+        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool
+    ) {
+        let isSettled = own.joinBlock(at: index, &body, base)
+        let recorded = own.effects.commandCount
+        if own.isPlain(at: index, in: body) {
+            serveOne(at: index, &body, of: origin, isPlain: true)
+        } else if body.requests[index].attachment == nil {
+            serveOne(at: index, &body, of: origin)
+        } else {
+            serveAttached(at: index, &body, of: origin, mayWait: mayWait)
+        }
+        guard own.blocks.batch.isCollecting else { return }
+        if !isSettled, own.shard.hasRemovals || own.effects.commandCount != recorded {
+            own.endRead(at: index, &body, hasRecords: own.effects.commandCount != recorded, base)
+        }
+        guard own.shard.awaited.hasWritten else { return }
+        own.leaveBlock(base)
+        serveWaiters()
     }
 
     /// EXEC, WATCH or a script.
