@@ -89,7 +89,7 @@ package struct ClusterState: ~Copyable {
         forgetUsage(ofSlotsLostSince: old.table)
         if routes.hidden != old.hidden { shard.hideGroups(routes.hidden.ranges) }
         servedWords = routes.table.served.subtracting(routes.waiting).words
-        readableWords = routes.table.readable.subtracting(routes.waiting).words
+        readableWords = routes.table.readableWhole.subtracting(routes.waiting).words
         let source = old.importClient == routes.importClient ? nil : old.importClient
         return RoutesChange(oldTable: old.table, formerSource: source.flatMap { importConnections[$0] })
     }

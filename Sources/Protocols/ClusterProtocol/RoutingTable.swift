@@ -51,6 +51,7 @@ package struct RoutingTable: Sendable {
     /// This primary has restarted, and a replica may have better data.
     package internal(set) var isRecovering = false
     var owners: [Endpoint] = []
+    /// On a replica, those of its primary.
     var migrating: [Int: Endpoint] = [:]
     var importing = SlotSet.empty
     var isUp = false
@@ -58,6 +59,9 @@ package struct RoutingTable: Sendable {
 
     /// Slots in which any key may be read here.
     package var servedInPart: SlotSet { owned.union(readable).union(importing) }
+
+    /// Slots in which this replica serves reads after READONLY without a look at the keys.
+    package var readableWhole: SlotSet { readable.subtracting(SlotSet(slots: migrating.keys)) }
 
     /// The slots of each primary.
     package var partition: [SlotSet] { owners.map(\.slots) }
@@ -78,9 +82,12 @@ package struct RoutingTable: Sendable {
             guard allowsReadsWhenDown else { return .refuse(Self.clusterDown) }
             if request.isWrite { return .refuse(Self.clusterDown + " and only accepts read commands") }
         }
-        if owned.contains(request.slot) { return migrating[request.slot] == nil ? .serve : .checkKeys }
+        if owned.contains(request.slot)
+            || request.acceptsReplica && !request.isWrite && readable.contains(request.slot)
+        {
+            return migrating[request.slot] == nil ? .serve : .checkKeys
+        }
         if request.isAsking, importing.contains(request.slot) { return .checkKeys }
-        if request.acceptsReplica, !request.isWrite, readable.contains(request.slot) { return .serve }
         return .refuse(owner.redirect("MOVED", request))
     }
 
@@ -111,6 +118,9 @@ extension ClusterMachine {
         table.isRecovering = recovery != nil
         table.owners = members.filter { $0.isVoter }.map(endpoint)
         table.migrating = config.migrating.compactMapValues { byID[$0].map(endpoint) }
+        for open in primary(of: myself)?.openSlots ?? [] where !open.isImporting {
+            table.migrating[open.slot] = byID[open.peer].map { endpoint(primary(of: $0) ?? $0) }
+        }
         table.importing = SlotSet(slots: config.importing.keys)
         if isUp { table.served = myself.slots.subtracting(SlotSet(slots: config.migrating.keys)) }
         if isUp || table.allowsReadsWhenDown, !awaitsSync {

@@ -11,6 +11,7 @@ struct OpenSlot: Equatable {
 
 // A slot that moves key by key has keys on both sides. So that clients still find them after a failover of either side, the
 // promoted replica takes over its primary's marks, and the other side points its marks at the new primary.
+// A replica also redirects reads by its primary's marks.
 extension ClusterMachine {
     var openSlots: [OpenSlot] {
         guard (1...OpenSlot.announcedMax).contains(config.migrating.count + config.importing.count) else {

@@ -137,7 +137,10 @@ extension ClusterMachine {
             sender.hostname = heartbeat.hostname
             changed()
         }
-        if sender.id == myself.primaryID, heartbeat.layout != nil { sender.openSlots = heartbeat.openSlots }
+        if sender.id == myself.primaryID, heartbeat.layout != nil, sender.openSlots != heartbeat.openSlots {
+            sender.openSlots = heartbeat.openSlots
+            viewVersion += 1
+        }
         if sender.id == myself.primaryID, shardID != heartbeat.shardID ?? sender.id {
             config.shardID = heartbeat.shardID ?? sender.id
             changed()

@@ -15,7 +15,8 @@ extension CoreState {
         let first = routedKeys(call.command, call.arguments)[0]
         var request = RoutingTable.Request(slot: Int(Slot.of(key: call.arguments[first]).rawValue))
         request.isWrite = base.commands.profile(of: call.command).flags.contains(.write)
-        request.isAsking = true
+        // The call has been admitted with what its connection had said.
+        (request.isAsking, request.acceptsReplica) = (true, true)
         request.isOnCorePort = call.flags.contains(.redirectsToCore)
         request.usesOtherPort = usesOtherPort
         return redirection(of: request, keys: keys)
