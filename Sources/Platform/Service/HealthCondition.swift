@@ -113,7 +113,7 @@ package enum HealthCondition: String, CaseIterable, Sendable {
             "run ACL LOAD to apply the ACL file, or ACL SAVE or CONFIG REWRITE to keep the running users"
         case .settingsDiffer: "set them alike with `coronet cluster config set NODE NAME VALUE`"
         case .versionsDiffer: "finish the upgrade with `coronet cluster restart NODE --command COMMAND`"
-        case .usersDiffer: "give all members the same ACL file or user lines"
+        case .usersDiffer: "run coronet cluster user set, or give all members the same ACL file or user lines"
         case .functionsDiffer: "run FUNCTION LOAD REPLACE on every primary"
         }
     }

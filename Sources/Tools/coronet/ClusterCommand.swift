@@ -10,7 +10,7 @@ struct ClusterCommand: ParsableCommand {
         abstract: "Create, inspect, configure, resize, restart, back up, fill or try out a cluster.",
         subcommands: [
             ClusterCreateCommand.self, ClusterStatusCommand.self, ClusterCheckCommand.self,
-            ClusterConfigCommand.self,
+            ClusterConfigCommand.self, ClusterUserCommand.self,
             ClusterAddCommand.self, ClusterRemoveCommand.self, ClusterRebalanceCommand.self,
             ClusterReplaceCommand.self, ClusterRestartCommand.self, ClusterBackupCommand.self,
             ClusterRestoreCommand.self, ClusterImportCommand.self, ClusterRestoreTTLsCommand.self,

@@ -25,6 +25,7 @@ struct Secrets {
         arguments = words.map { Array($0.utf8) }
         var takesDirectives = ["node", "doctor"].contains(words.dropFirst().first)
         let namesDirectives = words.dropFirst().first == "cluster" && words.contains("config")
+        let hasRules = words.dropFirst().starts(with: ["cluster", "user"])
         var (awaitsValue, isBehindValue, isRule) = (false, false, false)
         for (index, bytes) in arguments.enumerated().dropFirst() {
             // Name and value may stand in one argument.
@@ -39,7 +40,9 @@ struct Secrets {
             let isSecret =
                 Directive.isSecret(name) || Self.options.contains(name) && !isRule
                 || namesDirectives && Directive.secrets.contains(name)
-            if isSecret || takesDirectives && name == "--user" {
+            if hasRules, let first = bytes.first, "><#!".utf8.contains(first) {
+                places.append(Place(index: index, range: 1..<bytes.count))
+            } else if isSecret || takesDirectives && name == "--user" {
                 (awaitsValue, isBehindValue, isRule) = (end == bytes.count, true, takesDirectives)
                 places.append(Place(index: index, range: min(end + 1, bytes.count)..<bytes.count))
             } else if !takesDirectives, name.hasPrefix("-a") {
