@@ -253,8 +253,9 @@ let package = Package(
         module(
             "Tools/Proxy",
             [
-                "Access", "CShims", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Hooks", "Keyspace",
-                "Links",
+                "Access", "Admin", "CShims", "CacheTables", "ClusterAdmin", "Commands", "Configuration",
+                "Etcd",
+                "Hooks", "Keyspace", "Links",
                 "Memcached", "Monitoring",
                 "Reactor", "Service", "TLS", "Wire", logging,
             ], for: .speed),

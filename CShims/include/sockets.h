@@ -43,17 +43,26 @@ static inline int coronet_bind_unix(int fd, const char *path) {
 }
 
 // Why: the same array, and an address whose length counts, since an abstract one may not end at a zero.
-/// Sends a datagram to a Unix address: a path, or a zero and a name. The bytes sent, or -1 and errno: EAGAIN where the
-/// reader is behind.
+/// Sends a datagram to a Unix address: a path, or a zero and a name. The descriptor `passed` goes with it unless it is negative.
+/// The bytes sent, or -1 and errno: EAGAIN where the reader is behind.
 static inline long coronet_send_to_unix(
-    int fd, const unsigned char *name, size_t name_size, const unsigned char *bytes, size_t size) {
+    int fd, const unsigned char *name, size_t name_size, const unsigned char *bytes, size_t size, int passed) {
     struct sockaddr_un address = {0};
     address.sun_family = AF_UNIX;
     if (name_size > sizeof(address.sun_path)) name_size = sizeof(address.sun_path);
     memcpy(address.sun_path, name, name_size);
-    return sendto(
-        fd, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT, (const struct sockaddr *)&address,
-        (socklen_t)(offsetof(struct sockaddr_un, sun_path) + name_size));
+    struct iovec data = {(void *)bytes, size};
+    struct msghdr message = {
+        .msg_name = &address, .msg_namelen = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + name_size),
+        .msg_iov = &data, .msg_iovlen = 1};
+    union { struct cmsghdr header; char room[CMSG_SPACE(sizeof(int))]; } control = {0};
+    if (passed >= 0) {
+        control.header = (struct cmsghdr){CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS};
+        memcpy(CMSG_DATA(&control.header), &passed, sizeof(int));
+        message.msg_control = &control;
+        message.msg_controllen = sizeof(control);
+    }
+    return sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT);
 }
 
 /// The longest path that fits, in bytes.

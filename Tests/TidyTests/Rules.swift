@@ -81,8 +81,8 @@ enum Rules {
         ],
         "Monitoring": ["CMicroHTTP", "Configuration", "Glibc", "Reactor", "Service", "Wire"],
         "Proxy": [
-            "CShims", "CacheTables", "ClusterAdmin", "Commands", "Etcd", "Glibc", "Hooks", "Keyspace",
-            "Links",
+            "Admin", "CShims", "CacheTables", "ClusterAdmin", "Commands", "Configuration", "Etcd", "Glibc",
+            "Hooks", "Keyspace", "Links",
             "Logging",
             "Memcached",
             "Monitoring", "Reactor", "Service", "Synchronization", "TLS", "Wire",

@@ -227,6 +227,35 @@ tests:
         exp_samples:
           - {labels: '{instance="bad"}', value: 1}
 
+  - name: CoronetProxyLatencyHigh
+    interval: 30s
+    input_series:
+      - {series: 'coronet_proxy_request_duration_seconds_bucket{instance="bad", le="0.008"}', values: 0+9000x40}
+      - {series: 'coronet_proxy_request_duration_seconds_bucket{instance="bad", le="0.016"}', values: 0+10000x40}
+      - {series: 'coronet_proxy_request_duration_seconds_bucket{instance="bad", le="+Inf"}', values: 0+10000x40}
+      - {series: 'coronet_proxy_request_duration_seconds_count{instance="bad"}', values: 0+10000x40}
+      - {series: 'coronet_proxy_request_duration_seconds_bucket{instance="good", le="0.008"}', values: 0+9950x40}
+      - {series: 'coronet_proxy_request_duration_seconds_bucket{instance="good", le="0.016"}', values: 0+10000x40}
+      - {series: 'coronet_proxy_request_duration_seconds_bucket{instance="good", le="+Inf"}', values: 0+10000x40}
+      - {series: 'coronet_proxy_request_duration_seconds_count{instance="good"}', values: 0+10000x40}
+    promql_expr_test:
+      - expr: count without (alertname, alertstate, severity) (ALERTS{alertname="CoronetProxyLatencyHigh", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{instance="bad"}', value: 1}
+
+  - name: CoronetProxyNodeFailing
+    interval: 30s
+    input_series:
+      - {series: 'coronet_proxy_node_errors_total{node="bad", kind="unanswered"}', values: 0+5x40}
+      - {series: 'coronet_proxy_node_errors_total{node="failover", kind="unanswered"}', values: 0x35 900x5}
+      - {series: 'coronet_proxy_node_errors_total{node="misused", kind="reply"}', values: 0+5x40}
+    promql_expr_test:
+      - expr: count without (alertname, alertstate, severity) (ALERTS{alertname="CoronetProxyNodeFailing", alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{node="bad"}', value: 1}
+
   - name: CoronetHotKey
     interval: 30s
     input_series:

@@ -161,6 +161,28 @@ groups:
             If no command is slow, see the panel "Core load", set slow-turn-usecs, and run `coronet doctor` for swapping or a CPU quota.
             With appendfsync always or sync-replicas, writes also wait for the disk or the replicas: raise the limit to what those take.
 
+      - alert: CoronetProxyLatencyHigh
+        expr: |
+          histogram_quantile(0.99, rate(coronet_proxy_request_duration_seconds_bucket[5m])) > 0.008
+          and rate(coronet_proxy_request_duration_seconds_count[5m]) > 100
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 request latency through the proxy {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          runbook: |
+            SLOWLOG GET on the proxy shows the requests. The dashboard's panel "p99 by node, as proxies see it" shows whether one node is slow.
+            If all nodes are slow from one proxy, check that host's network and CPU, and give the proxy more threads with --cpus.
+
+      - alert: CoronetProxyNodeFailing
+        expr: sum without (kind) (rate(coronet_proxy_node_errors_total{kind="unanswered"}[2m])) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.node }} leaves requests of the proxy {{ $labels.instance }} unanswered"
+          runbook: |
+            The proxy's log gives the reason. Run `coronet cluster status NODE`: if the node is up, check the network and TLS between the two.
+            NODE is the HOST:PORT of a member, followed by your TLS and login options.
+
       - alert: CoronetHotKey
         expr: coronet_hot_keys > 0
         for: 5m

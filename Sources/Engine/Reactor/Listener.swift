@@ -57,9 +57,7 @@ public enum Listener {
         if family == AF_INET6 {
             _ = coronet_set_socket_option(descriptor, Int32(IPPROTO_IPV6), IPV6_V6ONLY, 1)
         }
-        let tcp = Int32(IPPROTO_TCP)
-        _ = coronet_set_socket_option(descriptor, tcp, TCP_NODELAY, 1)
-        keepAlive(descriptor, seconds: keepAliveSeconds)
+        setUp(descriptor, keepAliveSeconds: keepAliveSeconds)
         guard unsafe bind(descriptor, address.pointee.ai_addr, address.pointee.ai_addrlen) == 0,
             Glibc.listen(descriptor, backlog) == 0
         else {
@@ -68,6 +66,21 @@ public enum Listener {
             throw failed
         }
         return descriptor
+    }
+
+    private static func setUp(_ descriptor: Int32, keepAliveSeconds: Int32) {
+        _ = coronet_set_socket_option(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, 1)
+        keepAlive(descriptor, seconds: keepAliveSeconds)
+    }
+
+    /// Gives a socket that another program has made the options of `tcp`. Returns its port, or nil if it is no TCP listener.
+    package static func adopt(_ descriptor: Int32, backlog: Int32) -> UInt16? {
+        guard isListening(descriptor),
+            coronet_set_socket_option(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, 1) != 0,
+            Glibc.listen(descriptor, backlog) == 0
+        else { return nil }
+        setUp(descriptor, keepAliveSeconds: 300)
+        return port(of: descriptor)
     }
 
     /// From now on the kernel refuses whoever connects, and whoever was not accepted yet. A ring that listens needs not be told.

@@ -80,6 +80,9 @@ public protocol RingDriver: FileDriver, ~Copyable {
     /// Sends several pieces of memory as one awaited send. Not for encrypted sockets.
     mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer])
 
+    /// Tells the peer that no more bytes will come, and goes on receiving. No send may be in flight, or follow.
+    mutating func endSending(_ socket: SocketID)
+
     /// Cancels what is in flight and closes; `.closed` follows when the last of it has ended. No other event of
     /// this socket is added after this call.
     mutating func close(_ socket: SocketID)

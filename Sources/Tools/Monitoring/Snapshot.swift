@@ -5,8 +5,9 @@ package struct Snapshot {
     let isProxy: Bool
     let fields: InfoFields
     package var latencies: [CommandLatency] = []
-    /// Nil for a proxy.
     package var requests: RequestLatency?
+    /// A proxy's.
+    package var nodes: [NodeTraffic] = []
     /// Hottest first, at most `hotKeysMax`.
     package var hotKeys: [HotKey] = []
     /// Why it should get no clients now.
@@ -56,6 +57,25 @@ extension Snapshot {
         }
     }
 
+    /// What a proxy has exchanged with one node.
+    package struct NodeTraffic {
+        let id: String
+        let address: String
+        let requests: UInt64
+        /// Of the requests: those answered with an error, and those left without an answer.
+        let errors: UInt64
+        let failures: UInt64
+        let latency: RequestLatency
+
+        package init(
+            id: String, host: String, port: UInt16, requests: UInt64, errors: UInt64, failures: UInt64,
+            latency: RequestLatency
+        ) {
+            (self.id, address, self.latency) = (id, Address.text(host: host, port: port), latency)
+            (self.requests, self.errors, self.failures) = (requests, errors, failures)
+        }
+    }
+
     /// Slots on their way between two nodes, which are named by ID.
     package struct Migration {
         let source: String
@@ -89,7 +109,7 @@ package struct CommandLatency {
     }
 }
 
-/// How long a node's sampled requests took, with their waits.
+/// How long requests took, with their waits. A node measures a sample, and a proxy all.
 package struct RequestLatency {
     /// From the alert's limit on they double, so a percentile is right within a factor of 2.
     package static let boundsMicros: [Double] = [

@@ -3,6 +3,8 @@ import Wire
 
 /// The buffers and socket state that clients and backends have in common. After changing them, call `Router.schedule`.
 class Connection {
+    enum SendingSide { case open, endsWhenSent, ended }
+
     final var socket: SocketID?
     final var input = ByteBuffer()
     final var output = ByteBuffer()
@@ -15,11 +17,14 @@ class Connection {
     final var wantsInput = true
     final var isReceiving = false
     final var closesWhenSent = false
+    final var sendingSide = SendingSide.open
     /// `sendEnded` is to be called.
     final var awaitsSend = false
     /// The peer reads no more, so `output` is dropped.
     final var discardsOutput = false
     final var isClosed = false
+
+    final var actsWhenSent: Bool { closesWhenSent || sendingSide == .endsWhenSent }
 
     /// Its socket is gone. Unanswered requests may keep the object for long.
     func freeBuffers() {

@@ -1,6 +1,7 @@
 // `coronet proxy`. Each thread has a ring (`ProxyCore`) and a `Router`, which owns that thread's client and backend
 // connections and does no I/O itself. Threads share only `ProxyContext`, where `Discovery` puts the slot map.
 
+import Admin
 import ClusterAdmin
 import Etcd
 import Links
@@ -37,6 +38,8 @@ package struct ProxyOptions: Sendable {
     package var missAfterMillis: Int?
     /// Twice the default `cluster-node-timeout`, which covers a failover.
     package var timeoutSeconds = 30
+    /// Negative for no slow log.
+    package var slowMicros = 10000
     package var clientsMax = 10000
     package var clientBytesMax = 256 << 20
     package var totalBytesMax = 1024 << 20
@@ -66,6 +69,8 @@ final class ProxyContext: Sendable {
     let failure = Mutex<String?>(nil)
     /// The clients of all threads, by ID.
     let directory = Mutex<[Int: ClientRecord]>([:])
+    let traffic = Mutex(TrafficTotals())
+    let slowLog = Mutex((entries: SlowLog(), nextID: UInt64(0)))
     let runID = (0..<40).map { _ in String(Int.random(in: 0..<16), radix: 16) }.joined()
 
     let clientCount = Atomic(0)
@@ -95,6 +100,7 @@ final class ProxyContext: Sendable {
     }
 
     func publish(_ new: SlotMap) {
+        traffic.withLock { $0.follow(members: new.topology.nodes.map(\.id)) }
         map.withLock { $0 = new }
         mapVersion.add(1, ordering: .releasing)
     }

@@ -9,21 +9,6 @@ extension Router {
         freeFiles > (backend.owner == nil ? 0 : filesForSharedBackends)
     }
 
-    /// Every tick while files are short. A client keeps such connections only to save making them again.
-    func closeIdleOwnBackends() {
-        for backend in backends.values where backend.requests.isEmpty {
-            guard let owner = backend.owner else { continue }
-            let isIdle =
-                switch backend.key.purpose {
-                case .isolated: true
-                case .watch: owner.watch == nil
-                case .subscriber: owner.subscriptions.isEmpty
-                default: false
-                }
-            if isIdle { close(backend, because: "the proxy is short of open files") }
-        }
-    }
-
     private var fileLimit: Int { context.fileLimit.load(ordering: .relaxed) }
 
     private var threadCount: Int { options.cpus?.count ?? 1 }

@@ -18,11 +18,22 @@ final class Router {
     var map = SlotMap()
     var clients: [Int: Client] = [:]
     var backends: [Backend.Key: Backend] = [:]
-    /// At most one per client, until the next tick, and `ownLogin`.
+    /// At most one per client, `ownLogin`, and `unusedLoginsMax` more.
     var logins: [Credentials?: Login]
     /// For the proxy's own questions. Clients share it if they give the same credentials.
     var ownLogin: Login
-    var loginCount = 0
+    /// Tells logins and spare connections apart.
+    var serialNumber = 0
+    var inquiries = Inquiries()
+    /// Clients that have left with unanswered requests, in that order. Closed ones stay until the next tick.
+    var departed: ArraySlice<Client> = []
+    var steadySlots = SteadySlots()
+    /// By endpoint index: until when a read of several slots is sent there slot by slot.
+    var splitsBySlotUntil: [Instant] = []
+    var traffic = Traffic()
+    /// From this duration on a request goes to the slow log, and how many have since the last tick.
+    let slowNanos: UInt64
+    var slowSinceTick = 0
     let scripts: KnownScripts
     /// Since the last tick.
     var scriptDeliveries: Set<ScriptDelivery> = []
@@ -38,15 +49,13 @@ final class Router {
     var replicaHealth: [NodeAddress: ReplicaHealth] = [:]
     /// By node ID: until when it gets no question that another node can answer.
     var silentUntil: [String: Instant] = [:]
-    /// It grows where all nodes answer later, and shrinks a little with each answer.
-    var loginPatienceNanos = Router.loginPatienceNanosMin
     /// By node ID, as of the last tick: for how long a node has left reads unanswered.
     var silenceNanos: [String: UInt64] = [:]
     /// Nil without `--hot-keys`.
     let hotCopies: HotCopies?
     /// Nil without `--miss-after-ms`.
     var misses: Misses?
-    var mailbox = RedirectMailbox(wakeHandle: nil)
+    var mailbox = Mailbox(wakeHandle: nil)
 
     // Work for the end of the turn.
     var scheduled: [Connection] = []
@@ -63,18 +72,16 @@ final class Router {
         self.context = context
         self.log = log
         options = context.options
+        slowNanos = options.slowMicros < 0 ? .max : UInt64(options.slowMicros) * 1000
         scripts = KnownScripts(context.scripts)
         memory = MemoryUse(options)
         hotCopies = options.copiesHotKeys ? HotCopies() : nil
-        let anonymous = Login(id: 0, credentials: nil)
+        let anonymous = Login(id: 0, credentials: nil, at: .past)
         (ownLogin, logins) = (anonymous, [nil: anonymous])
         adoptOwnLogin()
     }
 
-    deinit {
-        // A login and its cached backends hold each other.
-        for login in logins.values { login.backendCache = [] }
-    }
+    deinit { for login in logins.values { login.dropBackends() } }
 
     var timeoutNanos: UInt64 { UInt64(options.timeoutSeconds) * 1_000_000_000 }
 
@@ -97,7 +104,7 @@ final class Router {
         context.heldRequests.add(held.count - reportedHeld, ordering: .relaxed)
         reportedHeld = held.count
         adoptOwnLogin()
-        for client in clients.values where client.leftAt != nil { reviewDeparted(client) }
+        reviewDeparted()
         silenceNanos.removeAll()
         for backend in backends.values where !backend.requests.isEmpty {
             if backend.isReady, keepWaiting(on: backend) { continue }
@@ -114,14 +121,17 @@ final class Router {
         moveSubscriptions()
         sendSignsOfLife()
         if !replicaHealth.isEmpty { probeReplicas() }
-        if !hasFileForClient { closeIdleOwnBackends() }
+        reviewPools()
         limitMemory()
         scriptDeliveries.removeAll()
         retryHeldRequests()
         advanceWaitingReads()
         if let hotCopies { reviewHotKeys(hotCopies) }
-        forgetUnusedLogins()
         scripts.refresh()
+        steadySlots.age(at: now)
+        updateRecords()
+        traffic.report(to: context)
+        slowSinceTick = 0
     }
 
     func adoptLatestMap() {
@@ -134,13 +144,17 @@ final class Router {
         let failed = Set(map.topology.nodes.filter { $0.failed }.map { $0.id })
         let members = Set(map.topology.nodes.map { $0.id })
         applyReplicaHealth()
+        inquiries.forgetNodes(except: members)
+        traffic.forgetNodes(except: members)
+        splitsBySlotUntil = []
+        for client in clients.values { client.endWriteRuns() }
         for backend in backends.values {
             // A client would wait there for ever. Other requests get their replies or time out.
             if let id = backend.nodeID, !members.contains(id), backend.isWaitingForEvents {
                 close(backend, because: "the node has left")
                 continue
             }
-            backend.nodeID = map.nodeIDs[backend.endpoint] ?? backend.nodeID
+            identify(backend)
             if backend.login === ownLogin, refusing.contains(backend.endpoint.host) {
                 close(backend, because: "the password has changed")
             } else if let id = backend.nodeID, failed.contains(id) {

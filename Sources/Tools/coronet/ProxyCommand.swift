@@ -81,6 +81,12 @@ struct ProxyCommand: ParsableCommand {
     @Option(help: "Seconds to hold a request during a failover, and to wait for a silent node.")
     var timeout = ProxyOptions().timeoutSeconds
 
+    @Option(
+        parsing: .unconditional,
+        help: ArgumentHelp(
+            "Keep requests that take this many microseconds for SLOWLOG; -1 for none.", valueName: "us"))
+    var slowlogLogSlowerThan = ProxyOptions().slowMicros
+
     @Option(help: "The largest number of clients.")
     var maxclients = ProxyOptions().clientsMax
 
@@ -121,6 +127,10 @@ struct ProxyCommand: ParsableCommand {
                 missAfterMs.map { $0 >= 1 && $0 / 1000 < timeout } ?? true,
                 "--miss-after-ms must be at least 1, and less than --timeout."
             ),
+            (
+                (-1...3_600_000_000).contains(slowlogLogSlowerThan),
+                "--slowlog-log-slower-than must be from -1 to 3600000000."
+            ),
             ((1...1_000_000).contains(maxclients), "--maxclients must be from 1 to 1000000."),
             ((1...2048).contains(clientBufferMb), "--client-buffer-mb must be from 1 to 2048."),
             ((1...1_048_576).contains(totalBufferMb), "--total-buffer-mb must be from 1 to 1048576."),
@@ -144,7 +154,7 @@ struct ProxyCommand: ParsableCommand {
         options.splitsTransactions = splitTransactions || splitWatchedTransactions
         options.continuesAfterSelect = continueAfterSelect
         options.splitsWatchedTransactions = splitWatchedTransactions
-        options.missAfterMillis = missAfterMs
+        (options.missAfterMillis, options.slowMicros) = (missAfterMs, slowlogLogSlowerThan)
         (options.timeoutSeconds, options.clientsMax) = (timeout, maxclients)
         options.clientBytesMax = clientBufferMb << 20
         options.totalBytesMax = totalBufferMb << 20

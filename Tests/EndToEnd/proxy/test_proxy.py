@@ -172,7 +172,7 @@ def test_limits_and_bad_input_affect_only_their_client(proxy):
             connection.send(b"GET a\r\n" + bad)
             assert connection.read_to_close().startswith(b"$-1\r\n-ERR Protocol error")
     with Connection(proxy.address, receive_buffer=4096) as slow:
-        slow.send(b"GET big\r\n" * 40)
+        slow.send(b"MGET" + b" big" * 40 + b"\r\n")
         proxy.wait_for_log("unread replies exceed")
     assert proxy.ask("GET", "big") == value
 

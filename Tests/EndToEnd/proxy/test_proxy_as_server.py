@@ -112,7 +112,8 @@ def test_lists_in_several_slots_are_popped_in_order_and_once(proxy, nodes, proto
 
 @pytest.mark.parametrize("lines", [
     ["HSET k f 1", "EXPIRE k 900"], ["SET k 1", "GET k"], ["EVAL return(1) 1 k"], ["MSET k 1 k2 1"], ["DEL k k2"],
-    ["MULTI", "INCR k", "EXEC"], ["SADD {k}a 1", "RENAME {k}a {k}b"],
+    ["MULTI", "INCR k", "EXEC"], ["SADD {k}a 1", "RENAME {k}a {k}b"], ["RPUSH k 1", "LTRIM k 0 9"],
+    ["ZREMRANGEBYSCORE k 0 0", "ZADD k 1 1", "ZCARD k", "PEXPIRE k 900000"],
 ], ids=lambda lines: lines[-1].split()[0])
 def test_a_pipeline_of_different_keys_travels_together(proxy, nodes, lines):
     def reads():
@@ -147,7 +148,8 @@ def test_server_commands(proxy, nodes, protocol):
         assert client.line("CONFIG GET cluster-enabled").endswith(b"\r\nno\r\n")
         assert client.ask("CLIENT", "SETNAME", "worker") == b"OK"
         line = client.ask("CLIENT", "INFO")
-        assert line.startswith(b"id=%d addr=127.0.0.1:%d name=worker " % (client.ask("CLIENT", "ID"), client.socket.getsockname()[1]))
+        assert line.startswith(b"id=%d addr=127.0.0.1:%d " % (client.ask("CLIENT", "ID"), client.socket.getsockname()[1]))
+        assert b" name=worker " in line
         assert line.split(b" age")[0] in proxy.ask("CLIENT", "LIST")
         assert client.ask("AUTH", "app", "pw") == b"OK"
         for line in ("ROLE", "CONFIG GET requirepass", "CLIENT LIST", "INFO memory", "TIME", "WAIT 0 0", "CLIENT TRACKING ON"):

@@ -191,7 +191,7 @@ FLOODS = {
     "shared": lambda key: encode("SET", key, b"x" * 400_000),
     "own connection": lambda key: encode("SET", key, b"x" * 600_000),
     "pipeline": lambda key: encode("SET", key, b"x" * 4000) * 100,
-    "split": lambda key: encode("MGET", key, *(f"{number:040}" for number in range(150))),
+    "split": lambda key: encode("DEL", key, *(f"{number:040}" for number in range(150))),
     "memcached": lambda key: b"set %s 0 0 400000\r\n%s\r\n" % (key.encode(), b"x" * 400_000),
 }
 
@@ -239,7 +239,8 @@ def test_small_requests_are_served_while_uploads_wait_for_a_stalled_node(nodes, 
 
 def test_more_held_requests_than_a_connection_takes_are_all_answered(nodes):
     stalled, healthy = nodes
-    keys = list({slot(key.encode()): key for key in itertools.islice(stalled.keys(), 5000)}.values())[:1000]
+    # A read of so many keys is split by slot.
+    keys = list({slot(key.encode()): key for key in itertools.islice(stalled.keys(), 5000)}.values())[:1025]
     with Proxy("--cluster", healthy, "--timeout", 600) as proxy, contextlib.ExitStack() as stack:
         assert proxy.ask("MSET", *(word for key in keys for word in (key, key))) == b"OK"
         observer, *clients = [stack.enter_context(proxy.connect(timeout=120)) for _ in range(221)]

@@ -41,6 +41,8 @@ def test_an_upgrade_restarts_the_running_units_and_a_reload_does_not(folder):
         assert [ask(port, "PING") for port in (6379, 6400, 6380)] == ["+PONG"] * 3
         assert {unit: process(unit) for unit in RUNNING} == before
 
+        listening = "awk '$2 ~ /:18EC$/ && $4 == \"0A\" { print $10 }' /proc/net/tcp"
+        socket_of_proxy = fleet.on(host, listening)
         fleet.build_next_package("99.0-1")
         install()
         for unit in RUNNING:
@@ -48,6 +50,7 @@ def test_an_upgrade_restarts_the_running_units_and_a_reload_does_not(folder):
             assert fleet.on(host, f"readlink /proc/{process(unit)}/exe") == "/usr/bin/coronet"
         assert process("coronet@stopped") == process("coronet-follow-postgres") == 0
         assert ask(6379, "EXISTS greeting") == ":1"
+        assert fleet.on(host, listening) == socket_of_proxy != "" and ask(6380, "PING") == "+PONG"
 
         fleet.on(host, "dpkg --remove coronet")
         assert [process(unit) for unit in RUNNING] == [0, 0, 0]

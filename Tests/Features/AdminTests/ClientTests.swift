@@ -15,7 +15,7 @@ struct ClientTests {
     }
 
     private func filter(_ line: String) -> (value: ClientFilter?, reply: String) {
-        parse(line) { ClientFilter($0, users: UserTable(), reply: &$1) }
+        parse(line) { ClientFilter($0, userID: { UserTable()[$0]?.id }, reply: &$1) }
     }
 
     @Test func killMeansClientsThatMatchEveryFilter() throws {

@@ -1,87 +1,113 @@
-import Etcd
-import Logging
 import Reactor
-import TestSupport
 import Testing
-import Wire
 
 @testable import Proxy
 
-/// How a node answers the proxy's own password.
-private enum Answer: CaseIterable {
-    case accepts, acceptsSlowly, refuses, refusesSlowly, silent, down
+/// What a node does with a question, and after how many milliseconds.
+private enum Conduct: Hashable {
+    case accepts(Int)
+    case refuses(Int)
+    case fails(Int)
+    case silent
+    /// It was known to be silent before the question.
+    case longSilent
 
-    var isAcceptance: Bool { self == .accepts || self == .acceptsSlowly }
-    var isRefusal: Bool { self == .refuses || self == .refusesSlowly }
-
-    var delayMillis: Int {
+    var answer: (LoginCheck.Answer, afterMillis: Int)? {
         switch self {
-        case .accepts, .refuses: 0
-        case .acceptsSlowly, .refusesSlowly: 200
-        case .silent, .down: .max
+        case .accepts(let millis): (.decisive([1]), millis)
+        case .refuses(let millis): (.refusal([0]), millis)
+        case .fails(let millis): (.failure, millis)
+        case .silent, .longSilent: nil
         }
     }
 }
 
-/// The replies to logins with the proxy's own password, one after the other, before a shard for each of `answers`.
-private func logIn(times: Int, before answers: [Answer]) throws -> [Reply] {
-    var options = ProxyOptions()
-    options.password = "own"
-    let context = ProxyContext(options)
-    let nodes = answers.indices.map {
-        ClusterTopology.Member(
-            id: "n\($0)", host: "127.0.0.1", port: .init($0 + 1), epoch: 1, slots: [$0...$0])
-    }
-    context.publish(SlotMap(ClusterTopology(epoch: 1, nodes: nodes)))
-    let world = SimulatedWorld(seed: 1)
-    var core = ProxyCore(
-        ring: SimulatedRing(world, core: 0),
-        router: Router(context, log: Logger(label: "test") { _ in SwiftLogNoOpLogHandler() }),
-        listeners: [ProxyListener(descriptor: -1, isMemcached: false)])
-    let client = world.connect(core: 0)
-    var (output, replies) = ([UInt8](), [Reply]())
-    var unparsed: [Int: [UInt8]] = [:]
-    var waitedMillis: [Int: Int] = [:]
-    client.send("AUTH own\r\n")
-    for _ in 0..<2000 where replies.count < times {
-        world.advance(byMillis: 5)
-        core.turn()
-        for (index, link) in world.dialled(core: 0).enumerated() where !link.peer.isReset {
-            let answer = answers[try #require(link.address.description.last?.wholeNumberValue) - 1]
-            if answer == .down { link.peer.reset() }
-            unparsed[index, default: []] += link.peer.read()
-            waitedMillis[index] = unparsed[index] == [] ? 0 : waitedMillis[index, default: 0] + 5
-            guard waitedMillis[index, default: 0] > answer.delayMillis else { continue }
-            for case .array(let words) in try takeFrames(&unparsed[index, default: []]) {
-                let isRefused = words[0] == .bulk(Array("AUTH".utf8)) && answer.isRefusal
-                link.peer.send(isRefused ? "-\(Router.wrongPassword)\r\n" : "+OK\r\n")
-            }
-        }
-        output += client.read()
-        for reply in try takeFrames(&output) {
-            replies.append(reply)
-            client.send("AUTH own\r\n")
-        }
-    }
-    return replies
+private struct Outcome: Equatable {
+    /// Each step other than `ask` and `wait`, with its time.
+    var steps: [String] = []
+    var asked: Set<Int> = []
 }
 
-@Suite struct ProxyLoginTests {
-    @Test(arguments: 1...3) func theOwnPasswordPassesIfANodeAcceptsItOrNoneAnswers(shards: Int) throws {
-        let clusters = (0..<shards).reduce([[Answer]()]) { shorter, _ in
-            shorter.flatMap { first in Answer.allCases.map { first + [$0] } }
+private func run(_ subject: LoginCheck.Subject, _ cluster: [Conduct], missAfter: UInt64? = nil) -> Outcome {
+    let start = Instant(nanoseconds: 1_000_000_000)
+    let limits = LoginCheck.Limits(
+        timeoutNanos: 30_000_000_000, missAfterNanos: missAfter.map { $0 * 1_000_000 })
+    let nodes = cluster.indices.map { LoginCheck.Node(id: "\($0)", isSilent: cluster[$0] == .longSilent) }
+    var check = LoginCheck(subject, limits, at: start)
+    var (now, outcome) = (start, Outcome())
+    var coming: [(at: Instant, node: Int, answer: LoginCheck.Answer)] = []
+    while now < start.advanced(byMillis: 60000) {
+        let millis = now.nanoseconds(since: start) / 1_000_000
+        switch check.next(among: nodes, at: now) {
+        case .ask(let node):
+            #expect(!coming.contains { $0.node == node })
+            outcome.asked.insert(node)
+            guard let (answer, delay) = cluster[node].answer else { continue }
+            coming.append((now.advanced(byMillis: UInt64(delay)), node, answer))
+        case .wait(let until):
+            #expect(until > now)
+            now = min(until, coming.map(\.at).min() ?? until)
+            for due in coming where due.at <= now { check.note(due.answer, from: "\(due.node)", at: now) }
+            coming.removeAll { $0.at <= now }
+        case .admit: outcome.steps.append("admit \(millis)")
+        case let end:
+            let name = end == .answered([1]) ? "yes" : end == .refused([0]) ? "no" : "unanswered"
+            outcome.steps.append("\(name) \(millis)")
+            return outcome
         }
-        for answers in clusters {
-            let isAccepted = answers.contains(where: \.isAcceptance)
-            let isRefused = answers.contains(where: \.isRefusal)
-            let replies = try logIn(times: 3, before: answers)
-            #expect(replies.count == 3, "\(answers)")
-            // After a refusal, a silent node hides those behind it.
-            if isAccepted, isRefused, answers.contains(.silent) { continue }
+    }
+    return outcome
+}
+
+@Suite struct LoginCheckTests {
+    @Test func eachRowOfTheTable() {
+        let rows: [(LoginCheck.Subject, [Conduct], missAfter: UInt64?, steps: [String], asked: Set<Int>)] = [
+            (.otherPassword, [.accepts(1), .accepts(1)], nil, ["yes 1"], [0]),
+            (.otherPassword, [.accepts(900), .accepts(1)], nil, ["yes 51"], [0, 1]),
+            (.otherPassword, [.silent, .silent, .accepts(1)], nil, ["yes 101"], [0, 1, 2]),
+            (.otherPassword, [.fails(1), .accepts(1)], nil, ["yes 2"], [0, 1]),
+            (.otherPassword, [.refuses(1), .silent, .accepts(5)], nil, ["yes 6"], [0, 1, 2]),
+            (.otherPassword, [.refuses(1), .refuses(7)], nil, ["no 8"], [0, 1]),
+            (.otherPassword, [.refuses(1), .fails(1)], nil, ["no 3"], [0, 1]),
+            (.otherPassword, [.refuses(1), .silent], nil, ["no 2000"], [0, 1]),
+            (.otherPassword, [.refuses(1), .silent], 100, ["no 100"], [0, 1]),
+            (.otherPassword, [.refuses(1), .longSilent], nil, ["no 1"], [0]),
+            (.otherPassword, [.silent, .fails(1)], nil, ["unanswered 30000"], [0, 1]),
+            (.otherPassword, [.silent], 100, ["unanswered 100"], [0]),
+            (.otherPassword, [], nil, ["unanswered 30000"], []),
+            (.knownPassword, [.silent], nil, ["unanswered 30000"], [0]),
+            (.knownPassword, [.accepts(5000)], 100, ["admit 100", "yes 5000"], [0]),
+            (.knownPassword, [.refuses(5000)], 100, ["admit 100", "no 5000"], [0]),
+            (.knownPassword, [.refuses(1)], 100, ["no 1"], [0]),
+            (.ownPassword, [.refuses(1)], nil, ["no 1"], [0]),
+            (.ownPassword, [.silent], nil, ["admit 2000"], [0]),
+            (.ownPassword, [.fails(1)], nil, ["admit 2"], [0]),
+            (.ownPassword, [.refuses(40000)], nil, ["admit 2000", "no 40000"], [0]),
+            (.permission, [.silent], 100, ["unanswered 30000"], [0]),
+            (.permission, [.silent, .accepts(1)], 100, ["yes 26"], [0, 1]),
+        ]
+        for (subject, cluster, missAfter, steps, asked) in rows {
+            #expect(
+                run(subject, cluster, missAfter: missAfter) == Outcome(steps: steps, asked: asked),
+                "\(subject) \(cluster)")
+        }
+    }
+
+    @Test(arguments: 1...3) func oneNodeThatAcceptsIsEnoughWhateverTheOthersDo(shards: Int) {
+        let conducts: [Conduct] = [
+            .accepts(1), .accepts(300), .refuses(1), .refuses(300), .fails(1), .fails(300), .silent,
+        ]
+        let clusters = (0..<shards).reduce([[Conduct]()]) { shorter, _ in
+            shorter.flatMap { first in conducts.map { first + [$0] } }
+        }
+        for cluster in clusters {
+            let answers = cluster.map { $0.answer?.0 }
             let wanted =
-                isAccepted || !isRefused
-                ? Reply.status(Array("OK".utf8)) : .error(Array(Router.wrongPassword.utf8))
-            #expect(replies.allSatisfy { $0 == wanted }, "\(answers)")
+                answers.contains(.decisive([1]))
+                ? "yes" : answers.contains(.refusal([0])) ? "no" : "unanswered"
+            let words = run(.otherPassword, cluster).steps.flatMap { $0.split(separator: " ") }
+            #expect(words.first.map(String.init) == wanted, "\(cluster)")
+            if cluster.contains(.accepts(1)) { #expect(Int(words[1]) ?? .max <= 50 * shards, "\(cluster)") }
         }
     }
 }

@@ -25,6 +25,13 @@ extension IORing {
         return sockets[socket.slot].descriptor
     }
 
+    /// Closes the sending side; see the protocol.
+    public mutating func endSending(_ socket: SocketID) {
+        requireOpen(socket)
+        // It fails only on a broken connection, which the receive reports.
+        _ = Glibc.shutdown(sockets[socket.slot].descriptor, Int32(SHUT_WR))
+    }
+
     /// Cancels what is in flight and closes.
     public mutating func close(_ socket: SocketID) {
         requireOpen(socket)

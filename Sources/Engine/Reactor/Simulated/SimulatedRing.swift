@@ -185,6 +185,13 @@ public struct SimulatedRing: RingDriver, ~Copyable {
         world.cores[core].sends.append(socket.slot)
     }
 
+    /// The peer sees the end at once.
+    public mutating func endSending(_ socket: SocketID) {
+        let slot = open(socket)
+        precondition(world.cores[core].sockets[slot]?.sendPending == false, "a send is in flight")
+        world.cores[core].sockets[slot]?.peer.sawEnd = true
+    }
+
     /// Closes; `.closed` comes in one of the next turns.
     public mutating func close(_ socket: SocketID) {
         let slot = open(socket)

@@ -1,4 +1,3 @@
-import Access
 import Hooks
 import Links
 import Wire
@@ -60,8 +59,11 @@ package struct ClientFilter: Sendable {
     }
 
     /// CLIENT LIST [filter value ...], and CLIENT KILL address | filter value ...
-    package init?(_ arguments: Arguments, users: UserTable, databaseCount: Int = 16, reply: inout ReplyWriter)
-    {
+    /// - Parameter userID: Finds a user by name.
+    package init?(
+        _ arguments: Arguments, userID: ([UInt8]) -> UInt64?, databaseCount: Int = 16,
+        reply: inout ReplyWriter
+    ) {
         kills = arguments[1].spells("kill")
         sparesAsker = kills
         if kills, arguments.count == 3 {
@@ -70,7 +72,7 @@ package struct ClientFilter: Sendable {
         }
         var index = 2
         do throws(Failure) {
-            while index < arguments.count { try take(arguments, &index, users, databaseCount) }
+            while index < arguments.count { try take(arguments, &index, userID, databaseCount) }
         } catch {
             reply.error(error.text)
             return nil
@@ -110,7 +112,7 @@ package struct ClientFilter: Sendable {
 
     /// Reads the filter at `index`, and moves on to the next.
     private mutating func take(
-        _ arguments: Arguments, _ index: inout Int, _ users: UserTable, _ databaseCount: Int
+        _ arguments: Arguments, _ index: inout Int, _ userID: ([UInt8]) -> UInt64?, _ databaseCount: Int
     )
         throws(Failure)
     {
@@ -126,7 +128,7 @@ package struct ClientFilter: Sendable {
         if name == "skipme", value.spells("yes") || value.spells("no") {
             return sparesAsker = value.spells("yes")
         }
-        tests[name] = (try Self.test(name, isNegated: isNegated, value, users, databaseCount), isNegated)
+        tests[name] = (try Self.test(name, isNegated: isNegated, value, userID, databaseCount), isNegated)
     }
 
     private func takeIDs(_ arguments: Arguments, _ index: inout Int) throws(Failure) -> [UInt64] {
@@ -144,7 +146,8 @@ package struct ClientFilter: Sendable {
     }
 
     private static func test(
-        _ name: String, isNegated: Bool, _ value: RawSpan, _ users: UserTable, _ databaseCount: Int
+        _ name: String, isNegated: Bool, _ value: RawSpan, _ userID: ([UInt8]) -> UInt64?,
+        _ databaseCount: Int
     )
         throws(Failure) -> Test
     {
@@ -154,8 +157,8 @@ package struct ClientFilter: Sendable {
             guard let kind = ClientKind(value) else { throw Failure("Unknown client type '\(shown)'") }
             return .kind(kind)
         case "user":
-            guard let user = users[value.copied()] else { throw Failure("No such user '\(shown)'") }
-            return .user(user.id)
+            guard let id = userID(value.copied()) else { throw Failure("No such user '\(shown)'") }
+            return .user(id)
         case "addr": return .address(value.text)
         case "laddr": return .localAddress(value.text)
         case "ip": return .ip(value.text)

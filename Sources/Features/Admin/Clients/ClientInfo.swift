@@ -3,7 +3,7 @@ import Links
 import Wire
 
 /// What CLIENT KILL and CLIENT LIST select a connection by. Valid on the connection's core, in the turn in which it was made.
-package struct ClientTraits {
+package struct ClientTraits: Sendable {
     package let id: UInt64
     let kind: ClientKind
     /// Nil for the link to the primary.
@@ -19,24 +19,34 @@ package struct ClientTraits {
 }
 
 /// A connection's socket, whose addresses are asked of the kernel only when they are needed.
-package struct ClientSocket {
+package struct ClientSocket: Sendable {
     let descriptor: Int32
     let isUnix: Bool
+    private var known: (peer: String, local: String)?
 
     package init(descriptor: Int32, isUnix: Bool) { (self.descriptor, self.isUnix) = (descriptor, isUnix) }
 
-    /// The client's end of a Unix socket has no name, so the server's stands for it.
-    package var peerAddress: String { isUnix ? localAddress : Self.named(SocketAddress.peer(of: descriptor)) }
+    /// A socket of another thread.
+    package init(addresses: (peer: String, local: String)) {
+        (descriptor, isUnix, known) = (-1, false, addresses)
+    }
 
-    var localAddress: String { Self.named(SocketAddress.local(of: descriptor)) + (isUnix ? ":0" : "") }
+    /// The client's end of a Unix socket has no name, so the server's stands for it.
+    package var peerAddress: String {
+        isUnix ? localAddress : Self.named(known?.peer ?? SocketAddress.peer(of: descriptor))
+    }
+
+    var localAddress: String {
+        Self.named(known?.local ?? SocketAddress.local(of: descriptor)) + (isUnix ? ":0" : "")
+    }
 
     private static func named(_ address: String) -> String { address.isEmpty ? "?:0" : address }
 }
 
 /// All that CLIENT LIST shows of a connection.
-package struct ClientInfo {
+package struct ClientInfo: Sendable {
     /// The raw value is Redis's letter.
-    package enum State: Character, CaseIterable {
+    package enum State: Character, CaseIterable, Sendable {
         case monitor = "O"
         case replica = "S"
         case primary = "M"
@@ -51,7 +61,7 @@ package struct ClientInfo {
         case importSource = "I"
     }
 
-    let traits: ClientTraits
+    package let traits: ClientTraits
     package var states: [State] = []
     package var trackingLetters = ""
     package var name: [UInt8] = []

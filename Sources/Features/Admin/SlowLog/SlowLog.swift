@@ -20,8 +20,10 @@ struct SlowLogEntry: Sendable {
 /// The latest slow commands of one core's clients, oldest first. Lives on one core; SLOWLOG GET merges the cores'.
 ///
 /// Bound: `slowlog-max-len` entries a core, each within `TrafficSettings.EntryLimits`.
-struct SlowLog {
+package struct SlowLog: Sendable {
     private(set) var entries: [SlowLogEntry] = []
+
+    package init() {}
 
     /// Bytes of a client's name.
     static let nameBytesMax = 1024

@@ -95,11 +95,10 @@ extension Administration {
         _ request: SlowRequest, micros: Int64, address: String, name: [UInt8], at now: UnixMillis,
         entriesMax: Int
     ) {
-        let entry = SlowLogEntry(
-            id: shared.slowLogIDs.value.add(1, ordering: .relaxed).oldValue, seconds: now.rawValue / 1000,
-            micros: micros, arguments: request.words, address: address,
-            clientName: Array(name.prefix(SlowLog.nameBytesMax)))
-        slowLog.add(entry, keeping: entriesMax)
+        slowLog.add(
+            request, id: shared.slowLogIDs.value.add(1, ordering: .relaxed).oldValue, micros: micros,
+            address: address,
+            name: name, atSeconds: now.rawValue / 1000, keeping: entriesMax)
     }
 
     package mutating func trimSlowLog(to count: Int) { slowLog.trim(to: count) }
@@ -107,10 +106,26 @@ extension Administration {
     package mutating func answer(_ command: SlowLogCommand, from log: CommandLogKind = .slow)
         -> SlowLogCommand.Answer
     {
-        if case .reset = command {
-            if log == .slow { slowLog.removeAll() } else { largeLogs[log] = nil }
-        }
-        return SlowLogCommand.Answer(entries: log == .slow ? slowLog.entries : largeLogs[log]?.entries ?? [])
+        if log == .slow { return slowLog.answer(command) }
+        return largeLogs[log, default: SlowLog()].answer(command)
+    }
+}
+
+extension SlowLog {
+    package mutating func add(
+        _ request: SlowRequest, id: UInt64, micros: Int64, address: String, name: [UInt8],
+        atSeconds seconds: Int64,
+        keeping count: Int
+    ) {
+        let entry = SlowLogEntry(
+            id: id, seconds: seconds, micros: micros, arguments: request.words, address: address,
+            clientName: Array(name.prefix(Self.nameBytesMax)))
+        add(entry, keeping: count)
+    }
+
+    package mutating func answer(_ command: SlowLogCommand) -> SlowLogCommand.Answer {
+        if case .reset = command { removeAll() }
+        return SlowLogCommand.Answer(entries: entries)
     }
 }
 

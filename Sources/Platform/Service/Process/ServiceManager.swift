@@ -37,7 +37,8 @@ package struct ServiceManager: Sendable {
     }
 
     /// Sends lines of `NAME=value`. Nil, or the operating system's words. Never waits: who reads nothing is told no more.
-    package func tell(_ lines: [String]) -> String? {
+    /// - Parameter passed: a descriptor to send with the lines.
+    package func tell(_ lines: [String], passing passed: Int32? = nil) -> String? {
         guard !lines.isEmpty else { return nil }
         // In an abstract address a zero stands where the name shows an at sign.
         let name =
@@ -45,13 +46,25 @@ package struct ServiceManager: Sendable {
         let bytes = Array(lines.joined(separator: "\n").utf8)
         while true {
             // Safe: both arrays are read during the call, up to the counts given.
-            let sent = unsafe coronet_send_to_unix(descriptor, name, name.count, bytes, bytes.count)
+            let sent = unsafe coronet_send_to_unix(
+                descriptor, name, name.count, bytes, bytes.count, passed ?? -1)
             if sent >= 0 { return nil }
             if errno != EINTR { return ConfigFiles.Refusal.last().text }
         }
     }
 
     package func close() { _ = Glibc.close(descriptor) }
+
+    /// The descriptors that the service manager has passed to this process, with their names (sd_listen_fds(3)).
+    package static func passedDescriptors(variable: (String) -> String? = environment) -> [(
+        descriptor: Int32, name: String
+    )] {
+        guard variable("LISTEN_PID").flatMap({ Int32($0) }) == getpid(),
+            let count = variable("LISTEN_FDS").flatMap({ UInt16($0) })
+        else { return [] }
+        let names = (variable("LISTEN_FDNAMES") ?? "").split(separator: ":", omittingEmptySubsequences: false)
+        return (0..<Int(count)).map { (Int32(3 + $0), $0 < names.count ? String(names[$0]) : "") }
+    }
 
     /// A variable of this process's environment; nil when it is unset or empty.
     package static func environment(_ name: String) -> String? {

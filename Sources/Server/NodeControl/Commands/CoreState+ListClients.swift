@@ -21,8 +21,9 @@ extension CoreState {
     }
 
     private mutating func filter(_ index: ConnectionIndex, _ call: borrowing Call) -> ClientFilter? {
-        ClientFilter(
-            call.arguments, users: base.tuning.access.users, databaseCount: base.tuning.databases,
+        let users = base.tuning.access.users
+        return ClientFilter(
+            call.arguments, userID: { users[$0]?.id }, databaseCount: base.tuning.databases,
             reply: &clients.connections[index].reply)
     }
 

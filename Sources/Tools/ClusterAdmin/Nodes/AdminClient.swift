@@ -7,7 +7,8 @@ import Wire
 package final class AdminClient {
     package let login: NodeLogin
     package var passwordAdvice = "set REDISCLI_AUTH or pass --password"
-    private let timeoutSeconds: Int
+    /// For connections that are made from now on.
+    var timeoutMillis: Int
     private let pause: () throws -> Void
     private var connections: [NodeAddress: NodeConnection] = [:]
     private var expected = (cluster: KnownCluster(seeds: []), addresses: Set<NodeAddress>())
@@ -16,7 +17,7 @@ package final class AdminClient {
     package init(
         _ login: NodeLogin, timeoutSeconds: Int = 5, pause: @escaping () throws -> Void = { usleep(100_000) }
     ) {
-        (self.login, self.timeoutSeconds, self.pause) = (login, timeoutSeconds, pause)
+        (self.login, timeoutMillis, self.pause) = (login, timeoutSeconds * 1000, pause)
     }
 
     package convenience init(
@@ -130,7 +131,7 @@ package final class AdminClient {
     /// A connection of the caller's own.
     package func connect(to node: NodeAddress) throws -> NodeConnection {
         if let refusal = login.obstacle(to: node) { throw AdminError(refusal) }
-        let connection = try NodeConnection(to: node, tls: login.tls?.context, timeoutSeconds: timeoutSeconds)
+        let connection = try NodeConnection(to: node, tls: login.tls?.context, timeoutMillis: timeoutMillis)
         if let password,
             case .error(let text) = try connection.request(["AUTH", login.user ?? "default", password])
         {

@@ -13,22 +13,22 @@ package final class NodeConnection {
     let ip: String
     private let descriptor: Int32
     private var session: BlockingSession?
-    private var limitSeconds: Int
+    private var limitMillis: Int
 
     /// Tries each address of the host in turn, IPv4 first.
-    init(to address: NodeAddress, tls: TLSContext? = nil, timeoutSeconds: Int) throws {
+    init(to address: NodeAddress, tls: TLSContext? = nil, timeoutMillis: Int) throws {
         guard address.port != 0 else {
             throw AdminError("this member has no address, because another node has answered at its last one")
         }
-        let connected = try Self.connect(to: address, seconds: timeoutSeconds)
-        limitSeconds = timeoutSeconds
+        let connected = try Self.connect(to: address, millis: timeoutMillis)
+        limitMillis = timeoutMillis
         descriptor = connected.descriptor
         ip = connected.ip
         guard let tls else { return }
         do {
             session = try BlockingSession(tls, host: address.host, descriptor: descriptor)
         } catch {
-            throw Self.failure(error, timeoutSeconds)
+            throw Self.failure(error, timeoutMillis)
         }
     }
 
@@ -43,11 +43,11 @@ package final class NodeConnection {
     /// Replaces the time limit.
     /// - Parameter pollsPerSecond: at least 2. The caller reads by `poll` alone, and limits its own wait.
     package func allowSilence(seconds: Int, pollsPerSecond: Int? = nil) {
-        limitSeconds = seconds
-        Self.setTimeouts(of: descriptor, seconds: seconds)
+        limitMillis = seconds * 1000
+        Self.setTimeouts(of: descriptor, micros: limitMillis * 1000)
         guard let pollsPerSecond else { return }
         Self.setTimeouts(
-            of: descriptor, seconds: 0, micros: 1_000_000 / pollsPerSecond, options: [SO_RCVTIMEO])
+            of: descriptor, micros: 1_000_000 / pollsPerSecond, options: [SO_RCVTIMEO])
     }
 
     /// Sends one command. An error reply is returned, not thrown.
@@ -68,20 +68,20 @@ package final class NodeConnection {
 
     package func send(_ bytes: [UInt8]) throws {
         if let session {
-            do { return try session.send(bytes) } catch { throw Self.failure(error, limitSeconds) }
+            do { return try session.send(bytes) } catch { throw Self.failure(error, limitMillis) }
         }
         var rest = bytes[...]
         while !rest.isEmpty {
             // Safe: send reads the slice during the call only.
             let count = unsafe rest.withUnsafeBytes { unsafe TimedSocket.send($0, to: descriptor) }
-            guard count >= 0 else { throw Self.failure(errno, limitSeconds) }
+            guard count >= 0 else { throw Self.failure(errno, limitMillis) }
             rest = rest.dropFirst(count)
         }
     }
 
     private func receiveReplies(_ wanted: Int) throws -> [Reply] {
         var replies: [Reply] = []
-        let deadline = SystemClock.monotonic.advanced(byMillis: UInt64(limitSeconds) * 1000)
+        let deadline = SystemClock.monotonic.advanced(byMillis: UInt64(limitMillis))
         let notRESP = AdminError("the reply is not in the Redis protocol; is this the node's client port?")
         var received = ByteBuffer()
         var parser = ReplyParser()
@@ -104,14 +104,14 @@ package final class NodeConnection {
                 received.removePrefix(length)
             }
         }
-        throw Self.failure(EAGAIN, limitSeconds)
+        throw Self.failure(EAGAIN, limitMillis)
     }
 
     /// Returns how many bytes have come; 0 once the server has closed the connection.
     func receive(into chunk: inout [UInt8]) throws -> Int {
         guard let count = try poll(into: &chunk) else {
             throw session == nil
-                ? Self.failure(EAGAIN, limitSeconds) : Self.failure(.socket(errno: EAGAIN), limitSeconds)
+                ? Self.failure(EAGAIN, limitMillis) : Self.failure(.socket(errno: EAGAIN), limitMillis)
         }
         return count
     }
@@ -121,17 +121,17 @@ package final class NodeConnection {
         if let session {
             do { return try session.receive(into: &chunk) } catch {
                 if case .socket(errno: EAGAIN) = error { return nil }
-                throw Self.failure(error, limitSeconds)
+                throw Self.failure(error, limitMillis)
             }
         }
         let count = TimedSocket.receive(into: &chunk, from: descriptor)
         if count >= 0 { return count }
         if errno == EAGAIN { return nil }
-        throw Self.failure(errno, limitSeconds)
+        throw Self.failure(errno, limitMillis)
     }
 
     // Safe: the resolver's list is read only until it is freed, and each call gets a buffer with its true size.
-    private static func connect(to address: NodeAddress, seconds: Int) throws -> (
+    private static func connect(to address: NodeAddress, millis: Int) throws -> (
         descriptor: Int32, ip: String
     ) {
         var hints = unsafe addrinfo()
@@ -150,7 +150,7 @@ package final class NodeConnection {
                 unsafe next = entry.ai_next
                 guard unsafe entry.ai_family == family else { continue }
                 var name = [CChar](repeating: 0, count: 64)
-                let descriptor = timedSocket(family: family, seconds: seconds)
+                let descriptor = timedSocket(family: family, millis: millis)
                 if descriptor >= 0, unsafe TimedSocket.connect(descriptor, to: entry) == 0,
                     unsafe getnameinfo(entry.ai_addr, entry.ai_addrlen, &name, 64, nil, 0, NI_NUMERICHOST)
                         == 0
@@ -162,39 +162,41 @@ package final class NodeConnection {
                 if descriptor >= 0 { close(descriptor) }
             }
         }
-        throw AdminError("cannot connect: \(failure(firstError ?? EAFNOSUPPORT, seconds))")
+        throw AdminError("cannot connect: \(failure(firstError ?? EAFNOSUPPORT, millis))")
     }
 
     /// A socket, or -1 and errno.
-    private static func timedSocket(family: Int32, seconds: Int) -> Int32 {
+    private static func timedSocket(family: Int32, millis: Int) -> Int32 {
         let descriptor = socket(family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { return descriptor }
-        setTimeouts(of: descriptor, seconds: seconds)
+        setTimeouts(of: descriptor, micros: millis * 1000)
         SocketOptions.prepareOutgoing(descriptor)
         return descriptor
     }
 
     private static func setTimeouts(
-        of descriptor: Int32, seconds: Int, micros: Int = 0, options: [Int32] = [SO_SNDTIMEO, SO_RCVTIMEO]
+        of descriptor: Int32, micros: Int, options: [Int32] = [SO_SNDTIMEO, SO_RCVTIMEO]
     ) {
-        var limit = timeval(tv_sec: seconds, tv_usec: micros)
+        var limit = timeval(tv_sec: micros / 1_000_000, tv_usec: micros % 1_000_000)
         for option in options {
             // Safe: the structure is read during the call.
             unsafe setsockopt(descriptor, SOL_SOCKET, option, &limit, socklen_t(MemoryLayout<timeval>.size))
         }
     }
 
-    private static func failure(_ failure: BlockingSession.Failure, _ seconds: Int)
+    private static func failure(_ failure: BlockingSession.Failure, _ millis: Int)
         -> AdminError
     {
         switch failure {
-        case .socket(let code): AdminError("TLS: \(Self.failure(code, seconds))")
+        case .socket(let code): AdminError("TLS: \(Self.failure(code, millis))")
         case .tls(let cause): AdminError("TLS: \(cause)")
         }
     }
 
-    private static func failure(_ code: Int32, _ seconds: Int) -> AdminError {
+    private static func failure(_ code: Int32, _ millis: Int) -> AdminError {
         AdminError(
-            code == EAGAIN ? "no answer within \(seconds) s" : errorName(code))
+            code == EAGAIN
+                ? "no answer within \(millis < 1000 ? "\(millis) ms" : "\(millis / 1000) s")"
+                : errorName(code))
     }
 }

@@ -1,4 +1,5 @@
 import Etcd
+import Reactor
 import Wire
 
 /// Reads a cluster's topology again and again, from each node in turn, so that it outlives its seed nodes.
@@ -12,11 +13,15 @@ package final class TopologyReader {
     /// The `host:port` of each node that refused the latest login, with its host.
     package private(set) var refusedLogins: [String: String] = [:]
 
+    private static let quickMillis = 250
+
     private let seeds: [NodeAddress]
     private let client: AdminClient
     private var latest: ClusterTopology?
     private var cluster: KnownCluster
     private var turn = 0
+    /// Those that have failed are asked last until then.
+    private var avoidedUntil: [NodeAddress: Instant] = [:]
     private var isUnprotected: [String: Bool] = [:]
     /// The nodes to ask again.
     private var outdated: Set<String> = []
@@ -35,6 +40,17 @@ package final class TopologyReader {
 
     /// Asks nodes until one reports a topology that is not older than `known`. Throws if none answers.
     package func read(notOlderThan known: ClusterTopology?) throws -> Reading {
+        // Another node knows as much as a silent one, so each gets the client's full time only if none is quick.
+        let patience = exchange(&client.timeoutMillis, with: min(client.timeoutMillis, Self.quickMillis))
+        let quick = latest == nil ? nil : try? ask(notOlderThan: known)
+        client.timeoutMillis = patience
+        if let quick { return quick }
+        // A node of this cluster may only have been slow, as one that loads.
+        if latest != nil { cluster.noteLoadingNode() }
+        return try ask(notOlderThan: known)
+    }
+
+    private func ask(notOlderThan known: ClusterTopology?) throws -> Reading {
         // Logging in each time reveals a changed password.
         defer { client.disconnect() }
         var failure: (any Error)?
@@ -60,6 +76,9 @@ package final class TopologyReader {
                     "\(error)".contains($0)
                 }) {
                     refusedLogins[address.description] = address.host
+                }
+                if refusedLogins[address.description] == nil {
+                    avoidedUntil[address] = SystemClock.monotonic.advanced(byMillis: 5000)
                 }
                 failure = failure ?? error
             }
@@ -100,7 +119,9 @@ package final class TopologyReader {
         let live = addresses(failed: false)
         turn = (turn + 1) % max(1, live.count)
         let members = Array(live[turn...] + live[..<turn]) + addresses(failed: true)
-        return members + seeds.filter { !members.contains($0) }
+        let all = members + seeds.filter { !members.contains($0) }
+        avoidedUntil = avoidedUntil.filter { $0.value > SystemClock.monotonic }
+        return all.filter { avoidedUntil[$0] == nil } + all.filter { avoidedUntil[$0] != nil }
     }
 
     private func read(from address: NodeAddress, known: ClusterTopology?) throws -> (ClusterTopology, String)

@@ -25,16 +25,19 @@ final class Backend: Connection {
         case invalidations
         /// Carries nothing but its handshake, to test a replica.
         case probe
+
+        /// A client has it to itself, and another may have it afterwards.
+        var isPooled: Bool { self == .watch || self == .subscriber || self == .isolated }
     }
 
     struct Key: Hashable {
         let endpoint: NodeAddress
         let version: RESPVersion
         let purpose: Purpose
-        let clientID: Int?
+        var clientID: Int?
         let loginID: Int
-        /// Tells an endpoint's connections for scripts apart.
-        let lane: Int
+        /// Tells an endpoint's connections for scripts apart, and its spare ones.
+        var lane: Int
     }
 
     static let connectNanosMax: UInt64 = 3_000_000_000
@@ -46,18 +49,22 @@ final class Backend: Connection {
     static let requestsMax = 65536
     static let requestBytesMax = 64 << 20
 
-    let key: Key
+    var key: Key
     var owner: Client?
     let login: Login
     var nodeID: String?
+    /// That of its node.
+    var traffic: NodeTraffic?
     var scanner = ReplyScanner()
     /// The client that the unfinished reply in `input` is counted for.
     var recipient: Client?
-    /// The rest of the current reply is dropped.
+    /// The rest of the current reply is dropped. If `isPostponing`, its request is sent again later.
     var isDiscarding = false
-    /// How the next script is sent, and the leading replies to the first request if that is a script.
+    var isPostponing = false
+    /// How the next script is sent.
     var scriptForm = ScriptForm.askForMarks
-    var scriptReplies: [[UInt8]] = []
+    /// The leading replies to the first request, if that is a script or a question about a permission.
+    var earlierReplies: [[UInt8]] = []
     /// Unanswered requests. None is written before the handshake has succeeded.
     var requests = RequestQueue()
     var requestBytes = 0
@@ -140,6 +147,8 @@ final class Backend: Connection {
     override func received(_ bytes: RawSpan, _ router: Router) { router.receive(bytes, from: self) }
 
     override func failed(_ reason: String, _ router: Router) {
+        // The node has ended a wait, as it was asked to.
+        if sendingSide == .ended, let owner { return router.close(owner) }
         if isReady, !isClosed, router.map.primaries.contains(where: { $0.id == nodeID }) {
             router.doubtUnconfirmedWrites()
         }

@@ -5,6 +5,8 @@ import Wire
 // Sends requests to nodes and matches the replies.
 extension Router {
     static let refusedPrefix = "ERR the proxy was refused by "
+    /// As a node says it.
+    static let replyTooLarge = "ERR reply too large"
     /// An endpoint's shared connections: for writes, reads and reads of a replica, and then the lanes for scripts that write and that read.
     private static var sharedCount: Int { 3 + 2 * scriptLanesMax }
 
@@ -22,7 +24,11 @@ extension Router {
         }
         if request.state.prefersReplica, let client = request.client {
             let replicas = map.replicas[owner]
-            if !replicas.isEmpty { return send(request, to: replicas[client.id % replicas.count]) }
+            if !replicas.isEmpty, case let replica = replicas[client.id % replicas.count],
+                !client.login.avoids(map.nodeIDs[map.endpoints[replica]], at: now)
+            {
+                return send(request, to: replica)
+            }
             request.state.prefersReplica = false
         }
         send(request, to: owner)
@@ -46,6 +52,9 @@ extension Router {
         let state = request.state
         if state.kind == .login {
             return send(request, over: backend(endpoint, .v2, .logins, ownLogin, owner: nil))
+        }
+        if request.client?.confirmation != nil, !state.usesOwnLogin {
+            return hold(request, "no node has checked the login")
         }
         if request.client?.tracking != nil, let link = trackingBackend(for: request, at: endpoint) {
             return send(request, over: link)
@@ -98,7 +107,7 @@ extension Router {
         while login.backendCache.count <= place { login.backendCache.append(nil) }
         if let cached = login.backendCache[place], !cached.isClosed { return cached }
         let shared = backend(endpoint, version, purpose, login, owner: nil, lane: lane)
-        if login.clientCount > 0 || login === ownLogin { login.backendCache[place] = shared }
+        if !login.isForgotten { login.backendCache[place] = shared }
         return shared
     }
 
@@ -111,8 +120,10 @@ extension Router {
         if request.state.isMessage { noteRoute(of: request, over: backend) }
         if backend.requests.isEmpty { backend.lastProgress = now }
         backend.requests.append(request)
+        request.state.sentAt = now
         backend.requestBytes += request.command.count
         if backend.isReady { backend.write(request) } else { request.state.bufferedAt = .max }
+        if request.state.mayBlock, backend.owner?.leftAt != nil { passOnDeparture(to: backend) }
         schedule(backend)
     }
 
@@ -124,17 +135,25 @@ extension Router {
             endpoint: map.endpoints[endpoint], version: version, purpose: purpose, clientID: owner?.id,
             loginID: login.id, lane: lane)
         if let open = backends[key] { return open }
-        let backend = Backend(key, login: login)
-        (backend.owner, backend.nodeID) = (owner, map.nodeIDs[key.endpoint])
+        let spare = owner == nil ? nil : takeSpare(for: key, of: login)
+        let backend = spare ?? Backend(key, login: login)
+        if spare == nil { undialled.append(backend) }
+        (backend.owner, backend.lastProgress, backends[key]) = (owner, now, backend)
         owner?.ownBackends.append(backend)
-        backends[key] = backend
-        undialled.append(backend)
+        identify(backend)
         return backend
+    }
+
+    /// Looks up which node the map has at its address.
+    func identify(_ backend: Backend) {
+        guard let id = map.nodeIDs[backend.endpoint] else { return }
+        (backend.nodeID, backend.traffic) = (id, traffic.node(id))
     }
 
     /// At every tick. Relays close idle connections; a node ignores an empty line.
     func sendSignsOfLife() {
-        for backend in backends.values where backend.isReady && backend.mustStayOpen {
+        for backend in backends.values
+        where backend.isReady && backend.mustStayOpen && backend.sendingSide == .open {
             guard now >= max(backend.lastProgress, backend.lastSignOfLife).advanced(byMillis: 3000) else {
                 continue
             }
@@ -156,12 +175,17 @@ extension Router {
             owner.ownBackends.removeAll { $0 === backend }
             if owner.subscriptions.values.joined().contains(where: { $0 === backend }) { close(owner) }
             if backend.servesTracking { loseTracking(over: backend, of: owner, because: reason) }
+        } else if backend.key.purpose.isPooled {
+            backend.login.spares.removeAll { $0 === backend }
         }
         if backend.key.purpose == .hotKeys, let node = backend.nodeID {
             hotCopies?.refusals.note(reason, from: node, at: now)
         }
         let problem = "\(backend.endpoint): \(reason)"
-        if !backend.requests.isEmpty { warn(problem) }
+        // Nobody waits for the requests of a client that is closed.
+        let awaited = backend.requests.all.count { $0.client?.isClosed == false }
+        if awaited > 0 { warn(problem) }
+        backend.traffic?.note(failures: awaited)
         if backend.isReady { backend.requests.first?.state.brokenConnections += 1 }
         for request in exchange(&backend.requests, with: RequestQueue()).all {
             if isFinal {
@@ -207,7 +231,13 @@ extension Router {
             return
         }
         client.heldReplyBytes += piece.byteCount
-        guard backend.input.count > Backend.smallReplyBytesMax, !staysWithinLimit(client) else { return }
+        guard backend.input.count > Backend.smallReplyBytesMax else { return }
+        let hasBecomeLarge = backend.input.count - piece.byteCount <= Backend.smallReplyBytesMax
+        backend.isPostponing = hasBecomeLarge && postponesReply(on: backend, for: client)
+        // Its parts take less memory while they are merged.
+        let isTooLarge =
+            backend.input.count > memory.share / 32 && backend.requests.first?.state.spansSlots == true
+        guard backend.isPostponing || isTooLarge || !staysWithinLimit(client) else { return }
         backend.releaseRecipient()
         backend.input.clear(keeping: 0)
         backend.isDiscarding = true
@@ -218,7 +248,11 @@ extension Router {
         backend.releaseRecipient()
         var reply = ByteBuffer()
         swap(&reply, &backend.input)
-        if exchange(&backend.isDiscarding, with: false) { reply.write { $0.null() } }
+        if exchange(&backend.isDiscarding, with: false) {
+            reply.write {
+                backend.requests.first?.state.spansSlots == true ? $0.error(Self.replyTooLarge) : $0.null()
+            }
+        }
         handle(reply.bytes, from: backend)
         reply.clear()
         swap(&reply, &backend.input)
@@ -268,10 +302,10 @@ extension Router {
                 return close(backend, because: KnownCluster.refusal)
             }
         } else if let error, backend.key.purpose != .logins || !error.hasPrefix("WRONGPASS") {
-            if error.hasPrefix("WRONGPASS") { closeClients(refusedOn: backend) }
+            if error.hasPrefix("WRONGPASS") { return takeRefusedLogin(on: backend, reply.copied()) }
             return close(
                 backend, because: error,
-                isFinal: ["NOAUTH", "WRONGPASS", "DENIED", "NOPERM"].contains { error.hasPrefix($0) })
+                isFinal: ["NOAUTH", "DENIED", "NOPERM"].contains(where: error.hasPrefix))
         }
         if backend.greeting == nil { backend.greeting = (try? Reply(reply)) ?? .null }
         backend.handshakeReplies -= 1
@@ -297,30 +331,41 @@ extension Router {
         if backend.skippedReplies < backend.leadingReplies(of: request) {
             backend.skippedReplies += 1
             backend.skippedError = backend.skippedError ?? error
-            if request.state.scriptForm != nil { backend.scriptReplies.append(reply.copied()) }
+            if request.state.scriptForm != nil || request.state.kind == .permission {
+                backend.earlierReplies.append(reply.copied())
+            }
             return
         }
         let skippedError = exchange(&backend.skippedReplies, with: 0) > 0 ? backend.skippedError.take() : nil
         backend.requests.removeFirst()
         backend.requestBytes -= request.command.count
-        guard request.client != nil else { return noteLateReply(to: request, error: error) }
+        backend.traffic?.note(request, error: error, at: now)
+        if backend.sendingSide != .open { close(backend, because: "its client has left") }
+        if request.state.kind == .permission {
+            let counted = (exchange(&backend.earlierReplies, with: []) + [reply.copied()])[
+                request.details.countedReply]
+            return complete(request, bytes: counted.span.raw)
+        }
+        let isPostponed = backend.isPostponing && exchange(&backend.isPostponing, with: false)
+        guard let client = request.client else { return }
+        if isPostponed { return postpone(request, of: client) }
         if request.state.needsCoronet, !backend.isCoronet {
             return fail(request, "ERR this command needs Coronet nodes when it goes through the proxy")
         }
         if let form = request.state.scriptForm {
             return finishScript(request, sentAs: form, reply: reply, error: error, from: backend)
         }
-        if request.state.kind == .permission, let skippedError, skippedError.hasPrefix("NOPERM") {
-            return fail(request, skippedError)
-        }
         if request.detailsIfAny?.takesReply != nil { return complete(request, bytes: reply) }
         if let error {
+            if request.state.spansSlots, splitsBySlot(request, after: error) { return }
             if request.state.isMessage, awaitsLaterMessages(request, refusedWith: error) { return }
             // A transaction is aborted by the refusal of a queued command, which the client has not seen.
             let cause = error.hasPrefix("EXECABORT") ? skippedError : nil
             if retry(request, after: cause ?? error, from: backend) { return }
             if let cause { return fail(request, Self.abortPrefix + cause) }
             takeRefusal(error, of: request)
+        } else if request.state.joinsRun {
+            steadySlots.insert(request.state.slot)
         } else if let use = request.state.scriptUse {
             keepScripts(of: use, executedWith: reply)
         } else if request.state.checksEpoch, isNewerThanMap(reply) {

@@ -47,10 +47,10 @@ final class Misses {
 // Answers requests that have a `Request.Fallback` without their node.
 extension Router {
     /// How long a request that can do without a primary waits for it.
-    private static let omitAfterNanos: UInt64 = 2_000_000_000
+    static let omitAfterNanos: UInt64 = 2_000_000_000
 
-    /// How long a login waits for one node at least. A client that connects for each page must not depend on any one shard.
-    static let loginPatienceNanosMin: UInt64 = 50_000_000
+    /// A node that has been silent for this long may have been replaced.
+    private static let suspectAfterNanos: UInt64 = 500_000_000
 
     /// The parts whose nodes have not been silent for so long already, or all if each has.
     func withoutSilentNodes(_ parts: [Request], after nanos: UInt64? = nil) -> [Request] {
@@ -75,13 +75,6 @@ extension Router {
         case .omitBesideOthers:
             guard request.state.retries > 0 || waited >= Self.omitAfterNanos else { return nil }
             return request.details.parent?.details.parts.contains { $0.state.isDone } == true ? [] : nil
-        case .accept:
-            let areAllDown =
-                request.state.retries > map.liveShards.count && request.detailsIfAny?.awaitsSlowNode != true
-            let isDue = areAllDown || waited >= min(misses?.afterNanos ?? .max, Self.omitAfterNanos)
-            return isDue ? Array("+OK\r\n".utf8) : nil
-        case .refuse:
-            return waited >= Self.omitAfterNanos ? Array("-\(Self.wrongPassword)\r\n".utf8) : nil
         case .miss:
             guard let misses, waited >= misses.afterNanos else { return nil }
             let reply = misses.reply(to: request)
@@ -103,14 +96,6 @@ extension Router {
         complete(request, bytes: reply.span.raw)
     }
 
-    /// A refusal counts even if the login has gone on to another node.
-    func noteLateReply(to placeholder: Request, error: String?) {
-        guard error?.hasPrefix("WRONGPASS") == true, let login = placeholder.detailsIfAny?.leftLogin else {
-            return
-        }
-        if login.state.fallback == .accept { login.state.fallback = .refuse }
-    }
-
     /// Every tick, for a connection with requests. While the node is silent, those that have waited long enough are
     /// answered or sent to another node, and placeholders take their replies.
     func abandonOverdueRequests(on backend: Backend) {
@@ -118,33 +103,26 @@ extension Router {
         if backend.key.purpose == .reads, let id = backend.nodeID {
             silenceNanos[id] = max(silence, silenceNanos[id] ?? 0)
         }
-        let patience = backend.key.purpose == .logins ? loginPatienceNanos : Self.omitAfterNanos
-        guard !backend.isReady || silence >= min(misses?.afterNanos ?? .max, patience) else { return }
+        if silence > Self.suspectAfterNanos { context.wantsRefresh.store(true, ordering: .relaxed) }
+        guard !backend.isReady || silence >= min(misses?.afterNanos ?? .max, Self.omitAfterNanos) else {
+            return
+        }
         var overdue: [(request: Request, reply: [UInt8]?)] = []
         backend.requests.replaceEach { request in
             let reply = fallbackReply(for: request)
-            // Once it has been to all shards, they are only slow.
-            let limit = request.state.retries < map.liveShards.count ? patience : Self.omitAfterNanos
-            guard reply != nil || silence >= limit && mayLeaveSilentNode(request) else { return request }
+            guard reply != nil || silence >= Self.omitAfterNanos && mayLeaveSilentNode(request) else {
+                return request
+            }
             overdue.append((request, reply))
             let placeholder = Request()
             placeholder.state = request.state
             placeholder.state.fallback = .wait
             placeholder.command.append(contentsOf: request.command)
-            if reply == nil, request.state.fallback == .accept {
-                request.details.awaitsSlowNode = true
-                placeholder.details.leftLogin = request
-            }
             return placeholder
         }
         if !overdue.isEmpty { context.wantsRefresh.store(true, ordering: .relaxed) }
-        // A second silent node suggests a slow network.
-        if backend.key.purpose == .logins, overdue.contains(where: { $0.request.state.retries > 0 }) {
-            loginPatienceNanos = min(2 * loginPatienceNanos, Self.omitAfterNanos)
-        }
         for (request, reply) in overdue {
             if let reply {
-                if request.state.kind == .login { noteSilence(of: backend) }
                 complete(request, withFallback: reply)
             } else {
                 leaveSilentNode(request, at: backend)

@@ -36,17 +36,11 @@ extension Router {
         where request.state.destination == .anyPrimary && request.state.retries + 1 < map.liveShards.count
             || isBehindOwnScript(request):
             hold(request, "\(backend.endpoint): \(error)")
-        case "WRONGPASS" where request.state.fallback == .accept || request.state.fallback == .refuse:
-            // The first refusal begins a round of all other nodes. It waits for each even if that is slow, or it would come back here.
-            if request.state.isRepeatable { request.state.retries = 0 }
-            guard request.state.retries + 1 < map.liveShards.count else { return false }
-            (request.state.fallback, request.state.isRepeatable) = (.refuse, false)
-            hold(request, "\(backend.endpoint): \(error)")
         case "UNBLOCKED" where error.hasSuffix("replica"): hold(request, "\(backend.endpoint): \(error)")
         case "ERR" where words.contains("replica") && words.dropFirst().first?.hasPrefix("WAIT") == true:
             hold(request, "\(backend.endpoint): \(error)")
         case "ERR"
-        where error == "ERR reply too large" && request.state.isRepeatable && request.state.retries < 2:
+        where error == Self.replyTooLarge && request.state.isRepeatable && request.state.retries < 2:
             // Another client's replies may have used up the connection's share of the limit.
             hold(request, "\(backend.endpoint): \(error)")
         default: return false
@@ -93,7 +87,8 @@ extension Router {
         held.append(request)
     }
 
-    /// Returns false, having answered the request, if it is bound to the connection that it was sent on.
+    /// Returns false if the request has been answered, since it is bound to the connection that it was sent on, or waits among its
+    /// client's requests.
     private func prepareRetry(of request: Request) -> Bool {
         switch request.state.kind {
         case .laterWatch, .watchedExec: loseWatch(request)
@@ -102,7 +97,8 @@ extension Router {
             request.state.retries += 1
             (request.state.prefersReplica, request.state.goesBare) = (false, false)
             request.detailsIfAny?.hasItsScripts = false
-            return true
+            steadySlots.remove(request.state.slot)
+            return !request.state.joinsRun || !leavesRun(request)
         }
         return false
     }

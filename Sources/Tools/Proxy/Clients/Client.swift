@@ -1,3 +1,4 @@
+import Commands
 import Memcached
 import Reactor
 import Wire
@@ -35,6 +36,8 @@ final class Client: Connection {
     }
 
     let id: Int
+    let addresses: (peer: String, local: String)
+    let since: Instant
     let memcached: Translator?
     var parser = RequestParser()
     /// Bytes at the start of `input` that have been handled.
@@ -62,9 +65,18 @@ final class Client: Connection {
     var isAuthenticated: Bool
     /// Kept after the client has left, for its last requests.
     var login: Login
-    /// The name in the login that a node is being asked about.
-    var claimedUser: [UInt8]?
+    /// About its next command.
+    var inquiry: Inquiry?
     var verdict: Verdict?
+    /// About its login, which was admitted while no node answered. Its requests are held until that ends.
+    var confirmation: Inquiry?
+    /// For CLIENT LIST. `isRecorded` is false while its record lags behind.
+    var lastCommand: (id: CommandID, subcommand: SubcommandID?)?
+    var lastInput: Instant
+    var library: (name: [UInt8], version: [UInt8]) = ([], [])
+    var isRecorded = false
+    /// When its last blocking command ended.
+    var unblockedAt = Instant.past
     var mapCheck: MapCheck?
     /// With `--hot-keys`: what its next request, or its open transaction, may change; and the same of pending requests.
     var nextWrites: WrittenKeys?
@@ -91,6 +103,7 @@ final class Client: Connection {
     var readWaits: ReadWaits?
     /// Each subscription with the connections that carry it.
     var subscriptions: [Subscription: [Backend]] = [:]
+    var patternSubscriptionCount = 0
     var shardSubscriptionCount = 0
     var subscriptionBytes = 0
     /// How many names of its next request, a long UNSUBSCRIBE, are done.
@@ -106,6 +119,11 @@ final class Client: Connection {
     var pending = RequestQueue()
     /// Replies that are still arriving, or that wait for earlier ones.
     var heldReplyBytes = 0
+    var lastReplyBytes = 0
+    /// Reads whose replies were dropped for lack of room. Bounded by `pending` and their parts.
+    var postponed: [Request] = []
+    /// Its requests wait until it has read more.
+    var awaitsReader = false
     private(set) var pendingBytes = 0
     /// Those of `pending`, from `firstAccess` on, side by side for a fast search.
     private var accesses: [Access] = []
@@ -114,8 +132,11 @@ final class Client: Connection {
     /// Those of `pending` that go over the connections for writes.
     private var withWritesCount = 0
 
-    init(id: Int, isMemcached: Bool, login: Login, options: ProxyOptions) {
-        (self.id, self.login) = (id, login)
+    init(
+        id: Int, isMemcached: Bool, addresses: (peer: String, local: String), login: Login,
+        options: ProxyOptions, at now: Instant
+    ) {
+        (self.id, self.addresses, self.login, since, lastInput) = (id, addresses, login, now, now)
         login.clientCount += 1
         memcached = isMemcached ? Translator() : nil
         isAuthenticated = options.password == nil
@@ -124,6 +145,7 @@ final class Client: Connection {
         isConnected = true
     }
 
+    var unreadBytes: Int { heldReplyBytes + outputBytes }
     var isInSubscriberMode: Bool { version == .v2 && !subscriptions.isEmpty }
     var isInPlainMode: Bool {
         isAuthenticated && transaction == nil && !isInSubscriberMode && !hasRefusedSelect
@@ -144,6 +166,12 @@ final class Client: Connection {
         var later = access
         later.goesWithWrites = access.isWrite || withWritesCount > 0
         return !accesses[firstAccess...].contains { $0.delays(later) }
+    }
+
+    /// That of the last pending write, if it has the same key.
+    func signal(ofWriteBefore access: Access) -> Access.Signal {
+        accesses[firstAccess...].last(where: \.isWrite).flatMap { $0.key == access.key ? $0.signal : nil }
+            ?? .none
     }
 
     func enqueue(_ request: Request, _ access: Access?, bytes: Int) {
@@ -209,12 +237,18 @@ final class Client: Connection {
     }
 
     /// The deferred requests that no longer conflict with an earlier one. The caller sends them in this order.
-    func takeReleasedRequests() -> [Request] {
+    /// - Parameter refresh: Brings the access of a write that may join a run up to date.
+    func takeReleasedRequests(refresh: (inout Access, RESPVersion) -> Void) -> [Request] {
         var released: [Request] = []
         var open: [Access] = []
         for (request, own) in pipeline where !own.isEmpty && accesses[own.lowerBound].stage != .settled {
             if request.state.isDeferred {
-                if !open.contains(where: { accesses[own].contains(where: $0.delays) }) {
+                if accesses[own.lowerBound].run != .alone {
+                    refresh(&accesses[own.lowerBound], request.state.version)
+                }
+                if !open.contains(where: { accesses[own].contains(where: $0.delays) }),
+                    !request.state.awaitsRun || run(behind: request).allSatisfy(\.state.isDone)
+                {
                     request.state.isDeferred = false
                     for index in own { accesses[index].stage = .sent }
                     released.append(request)
@@ -228,6 +262,36 @@ final class Client: Connection {
         deferredCount -= released.count
         return released
     }
+
+    /// The later writes that were sent without waiting for this one, and have not been refused. A few may be for other keys.
+    func run(behind write: Request) -> [Request] {
+        let later = pipeline.drop { $0.request !== write }
+        guard let key = later.first.map({ accesses[$0.own.lowerBound].key }) else { return [] }
+        return later.dropFirst().filter { request, own in
+            request.state.joinsRun && !request.state.isDeferred && accesses[own.lowerBound].key == key
+        }.map(\.request)
+    }
+
+    /// Takes a refused write out of its run. Defers it if others may have to go before or with it, and returns whether it has.
+    func defers(refused write: Request) -> Bool {
+        write.state.joinsRun = false
+        guard let place = pipeline.first(where: { $0.request === write })?.own.lowerBound else {
+            return false
+        }
+        accesses[place].run = .alone
+        let hasOthers = pipeline.contains { request, own in
+            request !== write
+                && (request.state.awaitsRun || request.state.joinsRun && !request.state.isDeferred)
+                && accesses[own.lowerBound].key == accesses[place].key
+        }
+        guard hasOthers else { return false }
+        (write.state.isDeferred, write.state.awaitsRun, accesses[place].stage) = (true, true, .deferred)
+        deferredCount += 1
+        return true
+    }
+
+    /// A new map may name other connections, so no further write follows those under way.
+    func endWriteRuns() { for index in firstAccess..<accesses.count { accesses[index].run = .alone } }
 
     /// Whether an answered request can neither run again nor make a later one run again; see `repeatReads`.
     private func isFinal(_ request: Request, _ own: ArraySlice<Access>, after open: [Access]) -> Bool {

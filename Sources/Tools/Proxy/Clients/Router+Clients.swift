@@ -9,16 +9,19 @@ extension Router {
         nodes and the proxy, or set 'protected-mode no' on every node.
         """
 
-    func accept(isMemcached: Bool, isLocal: Bool, address: String) -> Client {
+    func accept(isMemcached: Bool, isLocal: Bool, addresses: (peer: String, local: String)) -> Client {
         let id = context.connectionsReceived.add(1, ordering: .relaxed).newValue
-        let client = Client(id: id, isMemcached: isMemcached, login: login(with: nil), options: options)
+        let client = Client(
+            id: id, isMemcached: isMemcached, addresses: addresses, login: login(with: nil), options: options,
+            at: now)
         clients[id] = client
-        let record = ClientRecord(address: address, since: now, isMemcached: isMemcached, mailbox: mailbox)
-        context.directory.withLock { $0[id] = record }
+        updateRecord(of: client)
         schedule(client)
-        if context.clientCount.add(1, ordering: .relaxed).newValue > options.clientsMax {
+        let isOverLimit = context.clientCount.add(1, ordering: .relaxed).newValue > options.clientsMax
+        let lacksRoom = (isOverLimit || !hasFileForClient) && !dropOldestDeparted()
+        if lacksRoom, isOverLimit {
             dismiss(client) { $0.error("ERR max number of clients reached") }
-        } else if !hasFileForClient {
+        } else if lacksRoom {
             warn("refused a client: the limit of open files is nearly reached")
             dismiss(client) {
                 $0.error("ERR max number of clients reached: the proxy is short of open files")
@@ -45,13 +48,17 @@ extension Router {
         context.directory.withLock { $0[client.id] = nil }
         context.clientCount.subtract(1, ordering: .relaxed)
         (client.pending, client.transaction, client.publishing) = (RequestQueue(), nil, Publishing())
-        client.login.clientCount -= 1
+        client.postponed = []
+        for inquiry in [client.inquiry.take(), client.confirmation.take()] { inquiries.cancel(inquiry) }
+        leave(client.login)
         releaseBackends(of: client)
         schedule(client)
     }
 
     func releaseBackends(of client: Client) {
-        (client.subscriptions, client.shardSubscriptionCount, client.watch) = ([:], 0, nil)
+        if client.subscriptions.isEmpty, client.tracking == nil { client.ownBackends.forEach(giveBack) }
+        (client.subscriptions, client.watch) = ([:], nil)
+        (client.patternSubscriptionCount, client.shardSubscriptionCount) = (0, 0)
         memory.subscriptionBytes -= client.subscriptionBytes
         (client.tracking, client.subscriptionMove, client.subscriptionBytes) = (nil, nil, 0)
         for backend in client.ownBackends { close(backend, because: "the client has left") }
@@ -59,6 +66,7 @@ extension Router {
 
     func receive(_ bytes: RawSpan, from client: Client) {
         guard !client.isQuitting, !client.hasEndedInput else { return }
+        (client.lastInput, client.isRecorded) = (now, false)
         if client.memcached != nil {
             translate(bytes, of: client)
         } else if client.input.isEmpty {
@@ -74,6 +82,8 @@ extension Router {
             warn(
                 "closed client \(client.id): its requests behind a blocked command exceed --client-buffer-mb")
             return close(client)
+        } else if client.awaitsReader {
+            resumeLater(client)
         }
         updateFlow(of: client)
     }
@@ -82,6 +92,14 @@ extension Router {
     func endInput(of client: Client) {
         client.hasEndedInput = true
         if client.isWaitingOnNode { close(client) } else { resumeLater(client) }
+    }
+
+    /// While the proxy stops: ends the input of the clients that have sent nothing for a second, or of all.
+    func endIdleClients(all: Bool) {
+        for client in clients.values
+        where !client.hasEndedInput && (all || now >= client.lastInput.advanced(byMillis: 1000)) {
+            endInput(of: client)
+        }
     }
 
     /// Has `resumeClients` look at the client at the end of the turn.
@@ -97,13 +115,9 @@ extension Router {
         while let client = resumable.popLast() {
             client.isResumable = false
             if awaitsReset(client) { continue }
-            if client.deferredCount > 0, !client.isClosed {
-                for request in client.takeReleasedRequests() {
-                    request.state.started = now
-                    for part in request.detailsIfAny?.parts ?? [] { part.state.started = now }
-                    begin(request)
-                }
-            }
+            client.awaitsReader = false
+            if client.deferredCount > 0, !client.isClosed { releaseDeferred(of: client) }
+            if !client.postponed.isEmpty { resumePostponed(of: client) }
             if client.isStalled { parseInput(of: client) }
             updateFlow(of: client)
             if memory.isCountDue { limitMemory() }
@@ -124,7 +138,7 @@ extension Router {
             ? !client.isStalled || client.unparsedBytes < Client.backlogBytesMax
             : memory.admitsInput(of: client)
         // A hang-up arrives behind all that the client has sent. Until it is seen, a blocked command could pop for nobody.
-        let wantsInput = hasRoom || client.isWaitingOnNode
+        let wantsInput = hasRoom || client.isWaitingOnNode || client.awaitsReader
         guard wantsInput != client.wantsInput else { return }
         client.wantsInput = wantsInput
         schedule(client)
@@ -185,7 +199,7 @@ extension Router {
         }
         client.isStalled = false
         while used < bytes.byteCount, !client.isQuitting {
-            if client.isPipelineFull
+            if client.isPipelineFull || isAheadOfReader(client, unparsedBytes: bytes.byteCount - used)
                 || memory.pressure != .none
                     && !memory.admitRequest(of: client, unparsedBytes: bytes.byteCount - used)
             {

@@ -11,7 +11,11 @@ extension Router {
 
     /// The client has closed its side, or its connection is broken. Some of its input may still be unread.
     func noteDeparture(of client: Client) {
-        client.leftAt = client.leftAt ?? now
+        if client.leftAt == nil {
+            client.leftAt = now
+            departed.append(client)
+            client.ownBackends.forEach(passOnDeparture)
+        }
         guard let first = client.pending.first else { return }
         if first.state.isBlocked {
             close(client)
@@ -22,6 +26,27 @@ extension Router {
         }
     }
 
+    /// Only the node knows whether a command that pops has blocked. So the proxy closes its own side too, and the node then answers or
+    /// ends the wait, as it would for the client.
+    func passOnDeparture(to backend: Backend) {
+        guard let request = backend.requests.last, request.state.mayBlock, !request.state.isRepeatable,
+            backend.sendingSide == .open
+        else { return }
+        backend.sendingSide = .endsWhenSent
+        schedule(backend)
+    }
+
+    /// At the limit of clients or files, a new client takes the place of the one that left first, if that waits for a node in trouble.
+    func dropOldestDeparted() -> Bool {
+        departed = departed.drop(while: \.isClosed)
+        guard let client = departed.first, now.nanoseconds(since: client.leftAt ?? now) > Self.marginNanos
+        else {
+            return false
+        }
+        dropRequests(of: client, because: "a new client needs its place")
+        return true
+    }
+
     /// A client that has closed its side has just been sent an error. Its next requests wait, in case a reset shows that it has gone.
     @inline(__always)
     func awaitsReset(_ client: Client) -> Bool {
@@ -30,7 +55,12 @@ extension Router {
     }
 
     /// Every tick, before any request is retried.
-    func reviewDeparted(_ client: Client) {
+    func reviewDeparted() {
+        departed = Array(departed.filter { !$0.isClosed })[...]
+        departed.forEach(reviewDeparted)
+    }
+
+    private func reviewDeparted(_ client: Client) {
         guard let leftAt = client.leftAt, !client.closesWhenSent else { return }
         guard client.discardsOutput else { return client.gaveUpAt == nil ? () : resumeLater(client) }
         let since = min(leftAt, client.pending.first?.state.started ?? leftAt)

@@ -186,16 +186,23 @@ extension Client {
 
     fileprivate var requestBytes: Int { pendingBytes + pending.count * Self.requestOverheadBytes }
 
-    /// Its oldest request may wait for any length of time, and the others wait for that one.
+    /// Its requests may wait for any length of time: for its reader, or behind one that blocks.
     fileprivate var isBlocked: Bool {
+        if awaitsReader { return true }
         guard let first = pending.first else { return false }
         guard let details = first.detailsIfAny else { return first.state.mayBlock }
         return first.state.mayBlock || details.poll != nil || details.parts.first?.state.mayBlock == true
     }
 
+    /// For CLIENT LIST.
+    var totalBytes: Int {
+        unreadBytes + requestBytes + inputCapacity + spareBytes + (transaction?.commands.count ?? 0)
+            + subscriptionBytes
+    }
+
     /// What only the client itself can free.
     fileprivate var keptBytes: Int {
-        heldReplyBytes + outputBytes + (transaction?.commands.count ?? 0)
+        unreadBytes + (transaction?.commands.count ?? 0)
             + (isBlocked ? requestBytes + inputBytes : isSlowToFinish ? inputBytes : 0)
     }
 }

@@ -137,6 +137,7 @@ extension Router {
         client.subscriptionBytes += subscription.byteCount
         memory.subscriptionBytes += subscription.byteCount
         client.moveAttempts.isAtHome = false
+        if subscription.kind == .pattern { client.patternSubscriptionCount += 1 }
         if subscription.kind == .shard { client.shardSubscriptionCount += 1 }
         let name = subscription.name
         let nodes: [ClusterTopology.Member?] = subscription.isNotification ? map.primaries : [nil]
@@ -158,6 +159,7 @@ extension Router {
         guard let carriers = client.subscriptions.removeValue(forKey: subscription) else { return [] }
         client.subscriptionBytes -= subscription.byteCount
         memory.subscriptionBytes -= subscription.byteCount
+        if subscription.kind == .pattern { client.patternSubscriptionCount -= 1 }
         if subscription.kind == .shard { client.shardSubscriptionCount -= 1 }
         return carriers.map { backend in
             let part = makeRequest(for: client)

@@ -1,4 +1,5 @@
 import CShims
+import Reactor
 import Wire
 
 // Gives each client its replies in the order of its requests.
@@ -35,11 +36,7 @@ extension Router {
         if let waits = request.detailsIfAny?.readWaits {
             return receive(bytes, to: request, for: waits, of: client)
         }
-        var bytes = bytes
-        if request.state.kind == .login || request.state.kind == .permission {
-            takeVerdict(bytes, for: client)
-            bytes = bytes.extracting(0..<0)
-        }
+        client.lastReplyBytes = bytes.byteCount
         if request.state.kind != .plain, !bytes.isEmpty, bytes.byte(at: 0) == UInt8(ascii: "-") {
             // The session is not in the state that the proxy has recorded.
             if request.details.subscription != nil { client.isQuitting = true }
@@ -65,6 +62,7 @@ extension Router {
     @inline(__always)
     private func retire(_ request: Request, of client: Client) {
         client.dequeue(request)
+        noteLatency(of: request, for: client)
         if let late = request.detailsIfAny?.lateInvalidation { deliver(late, for: client) }
         recycle(request)
     }
@@ -131,7 +129,9 @@ extension Router {
         }
         guard staysWithinLimit(client) else { return }
         schedule(client)
-        if client.isStalled || client.deferredCount > 0 || client.isQuitting || client.hasEndedInput {
+        if client.isStalled || client.deferredCount > 0 || client.isQuitting || client.hasEndedInput
+            || !client.postponed.isEmpty
+        {
             resumeLater(client)
         }
     }
@@ -139,7 +139,7 @@ extension Router {
     /// Closes a client whose unread replies exceed its limit. Returns whether it is still open.
     func staysWithinLimit(_ client: Client) -> Bool {
         let limit = client.isAuthenticated ? options.clientBytesMax : BeforeLogin.outputBytesMax
-        if !client.isClosed, client.heldReplyBytes + client.outputBytes > limit {
+        if !client.isClosed, client.unreadBytes > limit {
             warn(
                 "closed client \(client.id): its unread replies exceed \(client.isAuthenticated ? "\(limit >> 20) MiB" : "the limit before a login")"
             )

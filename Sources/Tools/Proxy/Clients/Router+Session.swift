@@ -53,8 +53,10 @@ extension Router {
         // Clients that detect clusters recognise this text.
         case .cluster: out.error("ERR This instance has cluster support disabled")
         case .client where spec.subcommand == .clientID: out.integer(client.id)
-        case .client where spec.subcommand == .clientInfo: out.verbatim(clientLines(of: [client.id]))
-        case .client where spec.subcommand == .clientList: listClients(arguments, &out)
+        case .client where spec.subcommand == .clientInfo: describe(client, &out)
+        case .client where spec.subcommand == .clientList: listClients(arguments, for: client, &out)
+        case .client where spec.subcommand == .clientKill: killClients(arguments, for: client, &out)
+        case .slowlog: answerSlowLog(arguments, spec, &out)
         case .client where spec.subcommand == .clientSetInfo:
             noteLibrary(arguments, of: client)
             out.ok()

@@ -12,6 +12,7 @@ final class Transaction {
     /// It has a command without keys, such as PUBLISH, which must follow the client's earlier writes.
     var hasKeylessCommand = false
     var runsScripts = false
+    var signal = Access.Signal.none
 }
 
 /// WATCH is state of a node's connection, so it needs one that the client has to itself.
@@ -42,6 +43,7 @@ extension Router {
         }
         if !transaction.isAborted { transaction.commands.append(command: arguments) }
         if spec.id.runsScript { transaction.runsScripts = true }
+        if spec.id.signal != .none { transaction.signal = .other }
         transaction.count += 1
         guard transaction.commands.count <= options.clientBytesMax else {
             return refuse(client, "ERR the transaction exceeds the proxy's --client-buffer-mb")
@@ -103,7 +105,8 @@ extension Router {
         request.command.append(contentsOf: transaction.commands)
         request.command.append(texts: ["EXEC"])
         let access = Access(
-            key: nil, isWrite: true, slot: transaction.hasKeylessCommand ? nil : transaction.slot)
+            key: nil, isWrite: true, slot: transaction.hasKeylessCommand ? nil : transaction.slot,
+            signal: transaction.signal)
         guard let watch else {
             return submit(request, CollectionOfOne(access), bytes: request.command.count, of: client)
         }

@@ -26,8 +26,10 @@ extension Router {
         guard let entry = hot.keys[checksum] else { return false }
         let key = entry.key
         // Only a node can tell what another user may read.
-        guard arguments[1].isEqual(to: key.span.raw), client.login === ownLogin else { return false }
+        guard arguments[1].isEqual(to: key.span.raw), client.login === ownLogin, client.confirmation == nil
+        else { return false }
         entry.reads += 1
+        client.lastCommand = (id, nil)
         let version = versions.version(of: checksum)
         if let copy = entry.copy, copy.version != version || now >= copy.end || copy.feed.backend.isClosed {
             (entry.copy, entry.nextFetch) = (nil, .past)

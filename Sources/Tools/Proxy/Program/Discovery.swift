@@ -69,15 +69,21 @@ final class Discovery: Sendable {
     }
 
     private func publish(_ topology: ClusterTopology, _ reader: TopologyReader) {
-        if context.options.password == nil {
-            context.isUnprotected.store(reader.isProtectedModeOff(in: topology), ordering: .relaxed)
-        }
+        // A silent node can delay that check, so only the first map waits for it.
+        let isFirst = context.mapVersion.load(ordering: .relaxed) == 0
+        if isFirst { checkProtection(of: topology, reader) }
+        defer { if !isFirst { checkProtection(of: topology, reader) } }
         let old = context.map.withLock { $0 }
         guard topology != old.topology || reader.refusedLogins != old.refusedLogins else { return }
         var map = SlotMap(topology)
         map.refusedLogins = reader.refusedLogins
         context.publish(map)
         log.notice("routing to \(map.primaries.count) primaries at epoch \(topology.epoch)")
+    }
+
+    private func checkProtection(of topology: ClusterTopology, _ reader: TopologyReader) {
+        guard context.options.password == nil else { return }
+        context.isUnprotected.store(reader.isProtectedModeOff(in: topology), ordering: .relaxed)
     }
 
     private func warn(of error: any Error, unless reported: inout String?) {

@@ -5,14 +5,6 @@ import Reactor
 import Synchronization
 import Wire
 
-struct ProxyListener {
-    let descriptor: Int32
-    let isMemcached: Bool
-    var isTLS = false
-
-    static let backlog: Int32 = 4096
-}
-
 /// One thread's event loop: passes the ring's events to the router, then does the I/O that the router has asked for.
 struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
     private var ring: Ring
@@ -40,13 +32,22 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         }
     }
 
-    /// Serves until the proxy stops, then answers what has been received for at most five seconds.
+    /// Serves until the proxy stops. A client in the middle of its work, such as a page view, may then go on for two seconds, and
+    /// what has been received by then is answered within three more.
     mutating func run() {
         while !router.context.isStopping.load(ordering: .relaxed) { turn() }
         for index in listeners.indices { ring.stopListening(index: index) }
-        for client in router.clients.values { router.endInput(of: client) }
-        let end = ring.now().advanced(byMillis: 5000)
-        while !router.clients.isEmpty, router.now < end { turn() }
+        let began = ring.now()
+        // The ring may have accepted clients that it has not reported yet.
+        while router.now < began.advanced(byMillis: 50)
+            || !router.clients.isEmpty && router.now < began.advanced(byMillis: 5000)
+        {
+            let tick = router.nextTick
+            turn()
+            if router.nextTick != tick {
+                router.endIdleClients(all: router.now >= began.advanced(byMillis: 2000))
+            }
+        }
         for case let connection? in connections { connection.failed("the proxy is shutting down", router) }
         flush()
         turn()
@@ -54,7 +55,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
 
     mutating func turn() {
         let nextLook = resolving.isEmpty ? router.nextTick : router.now.advanced(byMillis: 1)
-        ring.turn(until: min(nextLook, router.readRepeats.next), into: &events)
+        ring.turn(until: min(nextLook, router.readRepeats.next, router.inquiries.next), into: &events)
         router.now = ring.now()
         if pacing.isOver(at: router.now) { pace() }
         router.adoptLatestMap()
@@ -66,6 +67,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             router.tick()
         }
         if router.now >= router.readRepeats.next { router.advanceWaitingReads() }
+        if router.now >= router.inquiries.next { router.advanceInquiries() }
         if !resolving.isEmpty {
             for (backend, lookup) in exchange(&resolving, with: []) { dial(backend, once: lookup) }
         }
@@ -133,7 +135,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             let client = router.accept(
                 isMemcached: listeners[Int(event.count)].isMemcached,
                 isLocal: SocketAddress.isLoopback(peerOf: descriptor),
-                address: SocketAddress.peer(of: descriptor))
+                addresses: (SocketAddress.peer(of: descriptor), SocketAddress.local(of: descriptor)))
+            if listeners[Int(event.count)].isShared { giveWay(on: Int(event.count)) }
             return register(client, as: event.socket)
         }
         let index = Int(event.socket.slot)
@@ -150,7 +153,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         case .sent:
             connection.sending.clear()
             if connection.awaitsSend { connection.sendEnded(router) }
-            if !connection.output.isEmpty || connection.closesWhenSent { router.schedule(connection) }
+            if !connection.output.isEmpty || connection.actsWhenSent { router.schedule(connection) }
         case .connected:
             connection.isConnected = true
             router.schedule(connection)
@@ -176,6 +179,14 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             router.context.socketCount.subtract(1, ordering: .relaxed)
             connection.freeBuffers()
         default: break
+        }
+    }
+
+    /// The kernel gives each connection to the thread that has waited longest, so one that has got a client waits anew.
+    private mutating func giveWay(on listener: Int) {
+        guard !isPaused, !router.context.isStopping.load(ordering: .relaxed) else { return }
+        for isAccepting in [false, true] {
+            ring.setAccepting(isAccepting, index: listener, backlog: ProxyListener.backlog)
         }
     }
 
@@ -248,9 +259,14 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             swap(&connection.sending, &connection.output)
             connection.sendCount += 1
             // Safe: `connections` keeps the buffer until `.closed`, and it is not touched before `.sent`.
-            unsafe ring.send(socket, connection.sending.unsafeBytes, isAwaited: connection.closesWhenSent)
+            unsafe ring.send(
+                socket, connection.sending.unsafeBytes,
+                isAwaited: connection.actsWhenSent || connection.awaitsSend)
         } else if connection.closesWhenSent {
             connection.failed("closed", router)
+        } else if connection.sendingSide == .endsWhenSent, (connection as? Backend)?.isReady == true {
+            connection.sendingSide = .ended
+            ring.endSending(socket)
         }
     }
 }

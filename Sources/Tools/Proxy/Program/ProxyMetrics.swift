@@ -30,6 +30,15 @@ final class ProxyMetrics: MetricsSource {
             member.isFailing = node.failed
             return member
         }
+        let traffic = context.traffic.withLock { $0 }
+        snapshot.requests = traffic.durations.latency
+        snapshot.nodes = map.topology.nodes.compactMap { node in
+            traffic.nodes[node.id].map {
+                Snapshot.NodeTraffic(
+                    id: node.id, host: node.host, port: node.port, requests: $0.requests, errors: $0.errors,
+                    failures: $0.failures, latency: $0.durations.latency)
+            }
+        }
         if context.isStopping.load(ordering: .relaxed) {
             snapshot.notReady = "shutting down"
         } else if !context.isServing.load(ordering: .relaxed) {

@@ -47,10 +47,15 @@ package struct ProxyProgram {
         if let etcd = options.etcd { try start("etcd") { discovery.watch(etcd) } }
         guard try wait(until: { context.mapVersion.load(ordering: .acquiring) > 0 }) else { return }
 
-        // SO_REUSEPORT alone would silently share the port with another server.
-        for listener in try listen(reusePort: false) { close(listener.descriptor) }
-        for cpu in cpus { try startCore(on: cpu) }
-        guard try wait(until: { runningCores.value.load(ordering: .relaxed) == cpus.count }) else { return }
+        for (cpu, listeners) in zip(cpus, try ProxyListener.open(options, threadCount: cpus.count, log: log))
+        {
+            try startCore(on: cpu, with: listeners)
+        }
+        // A thread may have accepted clients already, so a signal waits for the orderly stop below.
+        while runningCores.value.load(ordering: .relaxed) < cpus.count {
+            if let text = context.failure.withLock({ $0 }) { throw Failure(description: text) }
+            usleep(1000)
+        }
         context.isServing.store(true, ordering: .relaxed)
         let ports = [
             options.port == 0 ? nil : "port \(options.port)", options.tlsPort.map { "TLS port \($0)" },
@@ -66,23 +71,7 @@ package struct ProxyProgram {
         _ = try wait { runningCores.value.load(ordering: .relaxed) == 0 }
     }
 
-    private func listen(reusePort: Bool) throws -> [ProxyListener] {
-        let options = context.options
-        return try options.bind.flatMap { host in
-            try [options.port, options.tlsPort ?? 0, options.memcachedPort ?? 0].filter { $0 != 0 }.map {
-                port in
-                let isMemcached = port == options.memcachedPort
-                return ProxyListener(
-                    descriptor: try Listener.tcp(
-                        host: host, port: port, backlog: ProxyListener.backlog, reusePort: reusePort),
-                    isMemcached: isMemcached,
-                    isTLS: isMemcached ? options.isMemcachedTLS : port == options.tlsPort)
-            }
-        }
-    }
-
-    private func startCore(on cpu: CPU?) throws {
-        let listeners = try listen(reusePort: true)
+    private func startCore(on cpu: CPU?, with listeners: [ProxyListener]) throws {
         try start("proxy", on: cpu) { [context, runningCores, log] in
             var ring = try IORing.make(RingConfiguration(), backend: .auto)
             ring.keepWaitingConnections()
@@ -96,7 +85,7 @@ package struct ProxyProgram {
                 }
             }
             let router = Router(context, log: log)
-            router.mailbox = RedirectMailbox(wakeHandle: ring.wakeHandle)
+            router.mailbox = Mailbox(wakeHandle: ring.wakeHandle)
             if let millis = context.options.missAfterMillis {
                 router.misses = Misses(afterMillis: millis)
                 guard router.misses != nil else {

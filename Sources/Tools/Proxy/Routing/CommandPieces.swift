@@ -1,10 +1,15 @@
 import Commands
 import Wire
 
-/// A command such as MGET or DEL, cut into one command per slot.
+/// A command such as MGET or DEL, cut into one command per slot or endpoint.
 struct CommandPieces {
-    /// `keys` are positions among the command's keys.
-    typealias Piece = (slot: Slot, keys: [Int])
+    struct Piece {
+        /// That of its first key.
+        let slot: Slot
+        var spansSlots = false
+        /// Positions among the command's keys.
+        var keys: [Int] = []
+    }
 
     let all: [Piece]
     /// Makes the command's reply from those of `all`.
@@ -13,14 +18,32 @@ struct CommandPieces {
     private let step: Int
 
     /// Nil if a key lacks its value.
-    init?(_ arguments: Arguments, _ spec: CommandSpec, _ slots: [Slot], _ merge: Merge) {
+    /// - Parameter endpoint: Slots with the same one share a piece. Nil gives a slot a piece of its own.
+    init?(
+        _ arguments: Arguments, _ spec: CommandSpec, _ slots: [Slot], _ merge: Merge,
+        endpoint: (Slot) -> Int? = { _ in nil }
+    ) {
         (first, step) = (Int(spec.keyRange.first), Int(spec.keyRange.step))
         guard first + slots.count * step == arguments.count else { return nil }
-        all = Dictionary(grouping: slots.indices, by: { slots[$0] }).map { ($0.key, $0.value) }
-        var pieceOfKey = [Int](repeating: 0, count: slots.count)
-        for (index, piece) in all.enumerated() {
-            for key in piece.keys { pieceOfKey[key] = index }
+        var (pieces, pieceOfKey) = ([Piece](), [Int]())
+        var (ofEndpoint, ofSlot) = ([Int?](), [Slot: Int]())
+        pieceOfKey.reserveCapacity(slots.count)
+        for (key, slot) in slots.enumerated() {
+            let piece: Int
+            if let endpoint = endpoint(slot) {
+                while ofEndpoint.count <= endpoint { ofEndpoint.append(nil) }
+                piece = ofEndpoint[endpoint] ?? pieces.count
+                ofEndpoint[endpoint] = piece
+            } else {
+                piece = ofSlot[slot] ?? pieces.count
+                ofSlot[slot] = piece
+            }
+            if piece == pieces.count { pieces.append(Piece(slot: slot)) }
+            if pieces[piece].slot != slot { pieces[piece].spansSlots = true }
+            pieces[piece].keys.append(key)
+            pieceOfKey.append(piece)
         }
+        all = pieces
         self.merge = merge == .gather ? .gather(pieceOfKey) : merge == .sum ? .sum : .first
     }
 

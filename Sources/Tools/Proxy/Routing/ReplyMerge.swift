@@ -74,11 +74,16 @@ enum ReplyMerge {
                 guard Self.writeSum(lists.map { $0[index + 1] }, into: &out) else { return false }
             }
         case .gather(let partOfKey):
-            var lists = replies.map { Self.elements($0)[...] }
+            var offsets = replies.map { Self.header($0)?.end ?? $0.count }
             out.array(partOfKey.count)
             for part in partOfKey {
-                guard let item = lists[part].popFirst() else { return false }
-                out.buffer.append(item)
+                let reply = replies[part]
+                let bytes = reply.span.raw
+                guard case .element(let item) = ReplyElement.read(bytes, at: offsets[part]), item.parts == 0
+                else {
+                    return false
+                }
+                out.buffer.append(bytes.extracting(exchange(&offsets[part], with: item.end)..<item.end))
             }
         }
         return true

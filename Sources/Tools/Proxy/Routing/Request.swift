@@ -10,7 +10,7 @@ final class Request {
         /// The first WATCH of a transaction, a later one, and its MULTI ... EXEC.
         case firstWatch, laterWatch, watchedExec
         case subscribe, unsubscribe
-        /// The proxy's questions for a `Verdict`: AUTH, and any other.
+        /// The questions of an `Inquiry`: AUTH, and any other.
         case login, permission
     }
 
@@ -23,10 +23,6 @@ final class Request {
         case omit
         /// It is a part, and the reply is made without it if another part has one.
         case omitBesideOthers
-        /// It is a login that the proxy itself could use. That passes if any node accepts it, or none can be asked.
-        case accept
-        /// It is such a login, and a node has refused it. Now it passes only if another accepts it.
-        case refuse
     }
 
     enum Destination {
@@ -54,7 +50,16 @@ final class Request {
         /// Another server's reply could be wrong.
         var needsCoronet = false
         var version = RESPVersion.v2
+        /// When the proxy's time-out for it began, when it arrived, and when it was last put on a connection.
         var started = Instant.past
+        var arrivedAt = Instant.past
+        var sentAt = Instant.past
+        /// It is a write that need not wait for the one before it; see `SteadySlots`. A refusal ends that.
+        var joinsRun = false
+        /// It has left such a run, and is not sent again before the fate of the later writes is known.
+        var awaitsRun = false
+        /// It is a read with keys in several slots of one node.
+        var spansSlots = false
         /// Running it twice does no harm.
         var isRepeatable = false
         /// It is a write, or a read behind one of its client. Such a read waits for that reply anyway, and stays in order with it.
@@ -108,10 +113,8 @@ final class Request {
         /// It is the proxy's own question to one node, and is not among its client's pending requests. It is never repeated: without
         /// an answer, the reply is empty.
         var takesReply: (([UInt8]) -> Void)?
-        /// Of a login: it has left a node that may yet answer.
-        var awaitsSlowNode = false
-        /// Of the placeholder that such a login has left behind.
-        weak var leftLogin: Request?
+        /// Of a question about a permission: which of its commands' replies is the answer.
+        var countedReply = 0
         /// For this attempt, its node has been given the scripts that it lacked.
         var hasItsScripts = false
         var poll: ListPoll?
@@ -145,6 +148,9 @@ final class Request {
         return details
     }
 
+    /// The request among its client's pending ones that this is a part of, or itself.
+    var root: Request { detailsIfAny?.parent ?? self }
+
     /// Call it after `state.scriptUse` is set.
     /// - Parameter slot: That of its keys; nil if it has none.
     func aim(at slot: Slot?) {
@@ -156,7 +162,7 @@ final class Request {
 extension Router {
     func makeRequest(for client: Client) -> Request {
         let request = spareRequests.popLast() ?? Request()
-        request.state = Request.State(version: client.version, started: now)
+        request.state = Request.State(version: client.version, started: now, arrivedAt: now)
         (request.client, request.state.isSilent) = (client, client.dropsReply)
         if let tracking = client.tracking { request.state.isTracked = tracking.coversNextCommand }
         return request

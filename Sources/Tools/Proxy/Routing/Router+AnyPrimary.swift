@@ -7,7 +7,7 @@ import Wire
 // thus choose the same node, which lets it count the subscribers.
 extension Router {
     /// How long a node that has left a question unanswered is not asked.
-    private static let silenceMillis: UInt64 = 5000
+    static let silenceMillis: UInt64 = 5000
 
     /// For a command that changes nothing, and that every primary answers alike.
     func askAnyPrimary(_ arguments: Arguments, _ spec: CommandSpec, of client: Client) -> Bool {
@@ -43,10 +43,11 @@ extension Router {
     /// Before an attempt: moves the request's slot on to a shard that is likely to answer.
     func chooseShard(for request: Request) {
         guard mayLeaveFirstShard(request) else { return request.state.slot = Slot(0) }
-        // A login may pass for want of an answer, so its retries skip no node.
-        let skipsSilent =
-            mayLeaveSilentNode(request) && (request.state.kind != .login || request.state.retries == 0)
-        let heard = map.liveShards.filter { !skipsSilent || now >= silentUntil[$0.nodeID] ?? .past }
+        let (skipsSilent, login) = (mayLeaveSilentNode(request), request.client?.login)
+        let heard = map.liveShards.filter { shard in
+            (!skipsSilent || now >= silentUntil[shard.nodeID] ?? .past)
+                && login?.avoids(shard.nodeID, at: now) != true
+        }
         let shards = heard.isEmpty ? map.liveShards : heard
         let next = shards.first { $0.slot.rawValue >= request.state.slot.rawValue } ?? shards.first
         request.state.slot = next?.slot ?? Slot(0)
@@ -77,13 +78,9 @@ extension Router {
             && !request.state.needsOwnConnection && request.client != nil && map.liveShards.count > 1
     }
 
-    func noteSilence(of backend: Backend) {
+    func leaveSilentNode(_ request: Request, at backend: Backend) {
         silentUntil = silentUntil.filter { $0.value > now }
         if let id = backend.nodeID { silentUntil[id] = now.advanced(byMillis: Self.silenceMillis) }
-    }
-
-    func leaveSilentNode(_ request: Request, at backend: Backend) {
-        noteSilence(of: backend)
         hold(request, "\(backend.endpoint) does not answer")
     }
 }

@@ -16,19 +16,25 @@ extension Router {
         .spublish, .pubsub,
         .multi, .exec, .discard,
     ]
-    private static let tooManyKeys = "ERR the command has too many keys for the proxy's --total-buffer-mb"
+    static let tooManyKeys = "ERR the command has too many keys for the proxy's --total-buffer-mb"
 
     func route(_ arguments: Arguments, of client: Client) -> Bool {
         if let hotCopies, answerFromCopy(arguments, of: client, hotCopies) { return true }
         if client.isInPlainMode, let id = commands.find(arguments[0]), !id.isContainer {
             let profile = commands.profile(of: id)
+            client.lastCommand = (id, nil)
             if profile.keys.first == 1, profile.keys.last == 1,
                 profile.accepts(argumentCount: arguments.count),
                 profile.flags.isDisjoint(with: [.admin, .blocking, .movableKeys, .asking])
             {
-                let access = access(to: arguments[1], isWrite: !profile.flags.contains(.readonly), by: client)
+                var access = access(to: arguments[1], isWrite: !profile.flags.contains(.readonly), by: client)
+                if access.isWrite {
+                    access.signal = id.tidiesKey ? client.signal(ofWriteBefore: access) : id.signal
+                    if client.tracking == nil, Self.isSmall(arguments) { prepareRun(&access, client.version) }
+                }
                 return forward(arguments, id, to: access.slot, access, of: client)
             }
+            if id == .mget, client.tracking == nil, routeToOneNode(arguments, id, of: client) { return true }
             if id == .publish, arguments.count == 3, client.newSubscriptions == nil {
                 return publish(arguments, of: client)
             }
@@ -48,6 +54,7 @@ extension Router {
             answer(client, bytes: refusal.buffer.bytes)
             return true
         }
+        client.lastCommand = (spec.id, spec.id.isContainer && arguments.count > 1 ? spec.subcommand : nil)
         // What it may send depends on whether it has become a subscriber.
         if client.newSubscriptions != nil, client.version == .v2 { return false }
         if let error = obstacle(to: spec, for: client) { return refuse(client, error) }
@@ -62,8 +69,12 @@ extension Router {
         }
         if awaitsScript(arguments, spec.id, of: client) { return false }
         if awaitsVerdict(arguments, spec, of: client) { return false }
-        defer { client.verdict = nil }
+        defer { dropVerdict(of: client) }
         if case .refused(let error) = client.verdict { return refuse(client, error) }
+        if case .fatal(let error) = client.verdict {
+            dismiss(client) { $0.error(error) }
+            return true
+        }
         if spec.id.crossSlotPatternError(arguments) != nil {
             return refuse(client, unroutable(spec, "BY and GET patterns may name keys of other nodes"))
         }
@@ -124,7 +135,8 @@ extension Router {
             return Self.noSelect
         }
         if !spec.flags.isDisjoint(with: [.admin, .asking]),
-            ![.configGet, .clientList, .moduleList].contains(spec.subcommand)
+            ![.configGet, .clientList, .clientKill, .moduleList].contains(spec.subcommand),
+            spec.id != .slowlog
         {
             return unroutable(spec, "it administers one node")
         }
@@ -186,11 +198,15 @@ extension Router {
         guard namesAllKeys, (1...Access.keysMax).contains(slots.count) else {
             let slot = slots.allSatisfy { $0 == slots[0] } ? slots.first : nil
             // Scripts have other connections than the rest.
-            return [Access(key: nil, isWrite: isWrite, endpoint: spec.id.runsScript ? -2 : -1, slot: slot)]
+            let endpoint: Int32 = spec.id.runsScript ? -2 : -1
+            return [
+                Access(key: nil, isWrite: isWrite, endpoint: endpoint, slot: slot, signal: spec.id.signal)
+            ]
         }
         var accesses: [Access] = []
         for key in spec.keys(in: arguments) {
             accesses.append(access(to: arguments[key.index], isWrite: isWrite, by: client))
+            accesses[accesses.count - 1].signal = spec.id.signal
         }
         return accesses
     }
@@ -202,9 +218,17 @@ extension Router {
         return forward(arguments, id, to: slot, touching: CollectionOfOne(access), of: client)
     }
 
-    private func forward(
+    /// Whether it certainly fits a shared connection, once it is encoded anew.
+    @inline(__always)
+    static func isSmall(_ arguments: Arguments) -> Bool {
+        var bytes = 0
+        for index in 0..<arguments.count { bytes &+= arguments[index].byteCount &+ 16 }
+        return bytes < Backend.sharedRequestBytesMax
+    }
+
+    func forward(
         _ arguments: Arguments, _ id: CommandID, to slot: Slot?, touching accesses: some Collection<Access>,
-        of client: Client
+        spansSlots: Bool = false, of client: Client
     ) -> Bool {
         let isRead = accesses.first?.isWrite == false
         let request = makeRequest(for: client)
@@ -214,7 +238,8 @@ extension Router {
             request.state.scriptForm = .bare
         }
         request.aim(at: slot)
-        request.state.isRepeatable = isRead
+        (request.state.isRepeatable, request.state.spansSlots) = (isRead, spansSlots)
+        request.state.joinsRun = accesses.first?.run ?? .alone != .alone
         request.state.prefersReplica =
             isRead && client.mayUseReplica && !Self.readsVersion(id, arguments) && id != .evalshaRO
         if isRead, misses != nil { request.state.fallback = fallback(for: id, of: client) }
@@ -230,33 +255,6 @@ extension Router {
     private static func readsVersion(_ id: CommandID, _ arguments: Arguments) -> Bool {
         if id == .mcread { return !arguments[2].spells("get") }
         return id == .gets
-    }
-
-    private func split(
-        _ arguments: Arguments, _ spec: CommandSpec, _ slots: [Slot], _ merge: Merge, _ accesses: [Access],
-        of client: Client
-    ) -> Bool {
-        let overhead =
-            slots.count * MemoryUse.splitKeyBytes + min(slots.count, Slot.count) * Client.partOverheadBytes
-        guard overhead <= memory.share else { return refuse(client, Self.tooManyKeys) }
-        guard let pieces = CommandPieces(arguments, spec, slots, merge) else {
-            return refuse(client, "ERR wrong number of arguments for '\(spec.name)' command")
-        }
-        let isRead = !accesses[0].isWrite
-        var parts: [Request] = []
-        for piece in pieces.all {
-            let part = makeRequest(for: client)
-            part.state.slot = piece.slot
-            part.state.isRepeatable = isRead
-            part.state.prefersReplica = isRead && client.mayUseReplica
-            if isRead, misses != nil { part.state.fallback = fallback(for: spec.id, of: client) }
-            pieces.write(piece, of: arguments, into: &part.command)
-            parts.append(part)
-        }
-        let whole = makeWhole(of: parts, pieces.merge, for: client)
-        if spec.id == .mget { prepareMultiRead(whole, .mget, arguments, firstSlot: slots[0], of: client) }
-        submit(whole, accesses, bytes: Self.byteCount(of: parts), of: client)
-        return true
     }
 
     func broadcast(

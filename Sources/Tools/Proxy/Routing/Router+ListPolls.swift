@@ -17,6 +17,8 @@ struct ListPoll {
     let deadline: Instant?
     /// The list that is being tried; `lists.count` while blocking.
     var position = 0
+    /// It has found all lists empty once, so it ends as soon as its client leaves.
+    var hasBlocked = false
 }
 
 extension Router {
@@ -46,7 +48,7 @@ extension Router {
             poll.position = wasBlocking ? 0 : poll.position + 1
             if poll.position == poll.lists.count, let deadline = poll.deadline, now >= deadline {
                 complete(request) { $0.nullArray() }
-            } else if client.isLeaving, wasBlocking || poll.position == poll.lists.count {
+            } else if client.isLeaving, poll.hasBlocked || poll.position == poll.lists.count {
                 close(client)
             } else {
                 send(request, asStepOf: poll)
@@ -74,10 +76,11 @@ extension Router {
             words.append(Array("\(Double(min(max(left, 2), ListPoll.roundMillis)) / 1000)".utf8))
         }
         request.details.poll = poll
+        if blocks { request.details.poll?.hasBlocked = true }
         request.command.removeAll()
         request.command.append(words: words)
         (request.state.slot, request.state.started) = (Slot.of(key: list.span.raw), now)
-        (request.state.mayBlock, request.state.isBlocked) = (blocks, false)
+        (request.state.mayBlock, request.state.isBlocked) = (blocks, blocks || poll.hasBlocked)
         dispatch(request)
     }
 }

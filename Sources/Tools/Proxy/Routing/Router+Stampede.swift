@@ -27,7 +27,7 @@ struct ReadRepeats {
     /// This thread's part of `ProxyContext.waitingReads`.
     fileprivate var reportedCount = 0
     /// When `advanceWaitingReads` is due.
-    fileprivate(set) var next = Instant(nanoseconds: .max)
+    fileprivate(set) var next = Instant.never
 
     fileprivate mutating func wake(at instant: Instant) { next = min(next, instant) }
 }
@@ -181,7 +181,7 @@ extension Router {
 
     /// When `readRepeats.next` has come, and at every tick.
     func advanceWaitingReads() {
-        readRepeats.next = Instant(nanoseconds: .max)
+        readRepeats.next = Instant.never
         for client in readRepeats.clients.values { advanceReads(of: client) }
         let count = readRepeats.clients.values.reduce(0) { $0 + ($1.readWaits?.reads.count ?? 0) }
         context.waitingReads.add(

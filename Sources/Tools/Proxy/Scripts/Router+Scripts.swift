@@ -56,11 +56,11 @@ extension Backend {
 }
 
 extension Router {
-    /// Handles the last reply to what `writeScript` wrote. The earlier ones are in `backend.scriptReplies`.
+    /// Handles the last reply to what `writeScript` wrote. The earlier ones are in `backend.earlierReplies`.
     func finishScript(
         _ request: Request, sentAs form: ScriptForm, reply: RawSpan, error: String?, from backend: Backend
     ) {
-        let earlier = exchange(&backend.scriptReplies, with: []).suffix(form.leadingReplies)
+        let earlier = exchange(&backend.earlierReplies, with: []).suffix(form.leadingReplies)
         switch form {
         case .askForMarks:
             backend.scriptForm = error == nil ? .marked : .askForTransaction

@@ -50,11 +50,8 @@ extension Router {
             return
         }
         if let local = clients[target] { return write(invalidation, to: local) }
-        if let mailbox = context.directory.withLock({ $0[target]?.mailbox }) {
-            if mailbox.post(invalidation, to: target), let thread = mailbox.wakeHandle {
-                threadsToWake.append(thread)
-            }
-            return
+        if let record = context.directory.withLock({ $0[target] }) {
+            return post(.invalidation(invalidation), to: record)
         }
         tracking.isRedirectBroken = true
         guard client.version == .v3 else { return }
@@ -66,15 +63,7 @@ extension Router {
         if staysWithinLimit(client) { schedule(client) }
     }
 
-    /// Every turn.
-    func openMailbox() {
-        guard !mailbox.isEmpty else { return }
-        for (id, invalidation) in mailbox.take() {
-            if let client = clients[id] { write(invalidation, to: client) }
-        }
-    }
-
-    private func write(_ invalidation: Invalidation, to client: Client) {
+    func write(_ invalidation: Invalidation, to client: Client) {
         // In RESP2, only a subscriber expects messages.
         guard !client.isClosed, client.version == .v3 || client.isInSubscriberMode else { return }
         // It must not overtake the replies that are kept behind a waiting read.

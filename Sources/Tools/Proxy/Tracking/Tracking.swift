@@ -44,31 +44,3 @@ final class Tracking {
         return words.map { Array($0.utf8) } + options.prefixes.flatMap { [Array("PREFIX".utf8), $0] }
     }
 }
-
-/// Invalidations for one thread's clients that are targets of a REDIRECT. Any thread may post.
-final class RedirectMailbox: Sendable {
-    /// Nil in a simulation.
-    let wakeHandle: WakeHandle?
-    /// By client ID. An `Invalidation` limits its own size.
-    private let items = Mutex<[Int: Invalidation]>([:])
-    private let hasItems = Atomic(false)
-
-    init(wakeHandle: WakeHandle?) { self.wakeHandle = wakeHandle }
-
-    /// Returns whether the caller has to wake the thread.
-    func post(_ invalidation: Invalidation, to client: Int) -> Bool {
-        items.withLock {
-            $0[client, default: Invalidation()].add(invalidation)
-            return !hasItems.exchange(true, ordering: .releasing)
-        }
-    }
-
-    var isEmpty: Bool { !hasItems.load(ordering: .acquiring) }
-
-    func take() -> [Int: Invalidation] {
-        items.withLock {
-            hasItems.store(false, ordering: .relaxed)
-            return exchange(&$0, with: [:])
-        }
-    }
-}

@@ -79,6 +79,10 @@ extension CoreState {
             error = Refusal.discarded(error)
         } else if flags.contains(.inTransaction) {
             clients.connections[index].failedToQueue()
+        } else if command == .multi, flags.contains(.shared) {
+            // The proxy has told its client that the commands which follow are queued.
+            beginTransaction(index)
+            clients.connections[index].failedToQueue()
         }
         return reject(index, statIndex) { $0.error(error) }
     }

@@ -107,9 +107,23 @@ extension CoreState {
         guard let first = keys.first else { return nil }
         let slot = Slot.of(key: arguments[first])
         for index in keys.dropFirst() where Slot.of(key: arguments[index]) != slot {
-            return redirect(connection, command, RoutingTable.crossSlot)
+            return maySpanSlots(connection, profile, keys, arguments)
+                ? nil : redirect(connection, command, RoutingTable.crossSlot)
         }
         return isServed(slot, connection, profile) ? nil : checkRoute(connection, slot, command, profile)
+    }
+
+    /// A proxy sends one MGET, EXISTS or TOUCH for all keys of this node. It splits the command by slot if that is refused.
+    private func maySpanSlots(
+        _ connection: ConnectionIndex, _ profile: CommandProfile, _ keys: KeyIndices, _ arguments: Arguments
+    ) -> Bool {
+        guard case .eachKey = profile.route, !profile.flags.contains(.write),
+            clients.connections[connection].flags.intersection([.shared, .inTransaction]) == .shared
+        else { return false }
+        for index in keys where !isServed(Slot.of(key: arguments[index]), connection, profile) {
+            return false
+        }
+        return true
     }
 
     @inline(never)

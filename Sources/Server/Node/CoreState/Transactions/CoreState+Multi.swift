@@ -11,9 +11,13 @@ extension CoreState {
         guard !clients.connections[index].flags.contains(.inTransaction) else {
             return clients.connections[index].reply.error(Refusal.nested)
         }
+        beginTransaction(index)
+        clients.connections[index].reply.ok()
+    }
+
+    mutating func beginTransaction(_ index: ConnectionIndex) {
         _ = clients.transaction(of: index, &base)
         clients.connections[index].beginQueuing()
-        clients.connections[index].reply.ok()
     }
 
     /// DISCARD
