@@ -7,9 +7,6 @@ from .layout import Layout
 from .machine import Absent
 from .topology import Card, Topology
 
-#: Entries of the flow table for receive flow steering, shared by a card's queues.
-FLOWS = 32768
-
 
 @dataclass(frozen=True)
 class Place:
@@ -21,8 +18,7 @@ class Place:
 
 def compute(name: str, topology: Topology, layout: Layout, place: Place) -> str:
     computations = {
-        "channels": _channels, "irq": _irq, "rps": _rps, "rfs-queue": _rfs_queue, "rfs": _rfs, "xps": _xps,
-        "rx-usecs": _rx_usecs,
+        "channels": _channels, "irq": _irq, "rps": _rps, "xps": _xps, "rx-usecs": _rx_usecs,
     }
     if name not in computations:
         raise ValueError(f"layout {name}: the layout gives {', '.join(sorted(computations))}")
@@ -50,19 +46,6 @@ def _steered(topology: Topology, layout: Layout, card: Card) -> bool:
 
 def _rps(topology: Topology, layout: Layout, place: Place) -> str:
     return cpulist.mask(layout.cpus_of(topology, place.card)) if _steered(topology, layout, place.card) else "0"
-
-
-def _rfs(topology: Topology, layout: Layout, place: Place) -> str:
-    if not topology.cards:
-        raise Absent("no NIC found")
-    return str(FLOWS if any(_steered(topology, layout, card) for card in topology.cards) else 0)
-
-
-def _rfs_queue(topology: Topology, layout: Layout, place: Place) -> str:
-    """An equal share, a power of two: the kernel would make one of it by itself."""
-    if not _steered(topology, layout, place.card):
-        return "0"
-    return str(1 << (FLOWS // max(place.card.receive_queues, 1)).bit_length() - 1)
 
 
 def _xps(topology: Topology, layout: Layout, place: Place) -> str:

@@ -6,7 +6,7 @@ from . import ethtool
 from .machine import Machine
 
 #: The most queues that a driver hashes packets over (RSS), for when `ethtool -x` cannot tell.
-_RSS_QUEUES_MAX = {"ixgbe": 16, "ixgbevf": 4, "i40e": 64, "iavf": 16}
+RSS_QUEUES_MAX = {"ixgbe": 16, "ixgbevf": 4, "i40e": 64, "iavf": 16}
 
 #: rx-usecs for throughput, on drivers without an adaptive-rx switch. To Intel's, these numbers mean "adaptive". virtio_net shows
 #: a delay even where the hypervisor lets nobody set it.
@@ -36,5 +36,5 @@ def queue_interrupts(port: str, labels: dict[int, str]) -> list[tuple[int, int]]
 
 def rss_queues(machine: Machine, port: str, receive_queues: int) -> frozenset[int]:
     """The queues that new connections can arrive on."""
-    most = _RSS_QUEUES_MAX.get(name(machine, port), receive_queues)
+    most = RSS_QUEUES_MAX.get(name(machine, port), receive_queues)
     return frozenset(ethtool.rss_table(machine, port) or range(min(receive_queues, most)))

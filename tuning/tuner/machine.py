@@ -1,6 +1,7 @@
 """The machine as files and commands under one root: `/`, or a folder that plays a machine in tests."""
 
 import os
+import re
 import subprocess
 from pathlib import Path
 
@@ -93,6 +94,11 @@ class Machine:
     def boot(self) -> str:
         """Changes with every boot: what was not made to last is gone then."""
         return self.read_or("/proc/sys/kernel/random/boot_id")
+
+    @property
+    def kernel_version(self) -> tuple[int, ...]:
+        """Such as (6, 12). Empty, and so older than any other, if it cannot be read."""
+        return tuple(map(int, re.findall(r"\d+", self.read_or("/proc/sys/kernel/osrelease"))[:2]))
 
 
 def natural_order(text: str) -> list:

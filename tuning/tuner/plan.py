@@ -1,9 +1,9 @@
 """What would be changed, and what not and why: profiles against the machine, as values. Reads only."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-from . import access, computed, cpulist, directives, layout, ports, realtime, refusals, values
+from . import access, computed, cpulist, directives, layout, polling, ports, realtime, refusals, values
 from .computed import Place
 from .machine import Absent, Machine, natural_order
 from .profile import Knob
@@ -45,25 +45,28 @@ class Wishes:
 def settings(machine: Machine, topology: Topology, knobs: list, wishes: Wishes) -> list:
     """Every setting of every knob asked for, in the order in which they are applied."""
     roles = layout.decide(topology, wishes.siblings)
-    found = []
-    for knob in knobs:
-        if wishes.groups and knob.group not in wishes.groups:
-            continue
-        if knob.address == directives.ADDRESS:
-            found.append(_directive(machine, knob, topology, roles, wishes.mode))
-            continue
-        if knob.way == "print":
-            found.append(_printed(machine, knob, topology, roles))
-            continue
-        places = _places(machine, topology, knob)
-        if "{irq}" in knob.address:
-            found += _without_interrupts(machine, topology, knob)
-        elif not places:
-            reason = "no NIC found" if "{" in knob.address or knob.way == "ethtool" else "not available on this machine"
-            found.append(Setting(knob, "", state=SKIPPED, reason=reason))
-        for address, place in places:
-            found.append(_judged(machine, topology, roles, wishes, Setting(knob, address), place))
+    obstacle = polling.obstacle(machine, topology, roles) if wishes.mode == "polling" else ""
+    if obstacle:
+        wishes = replace(wishes, mode="latency")
+    found = [
+        setting for knob in knobs if not wishes.groups or knob.group in wishes.groups
+        for setting in _of_knob(machine, topology, roles, wishes, knob)]
+    for setting in found:
+        if obstacle and setting.state in (HOLDS, PRINTED) and setting.knob.value("polling") != setting.knob.value("latency"):
+            setting.state, setting.reason, setting.wanted = SKIPPED, obstacle, ""
     return found
+
+
+def _of_knob(machine: Machine, topology: Topology, roles: layout.Layout, wishes: Wishes, knob: Knob) -> list[Setting]:
+    if knob.address == directives.ADDRESS:
+        return [_directive(machine, knob, topology, roles, wishes.mode)]
+    if knob.way == "print":
+        return [_printed(machine, knob, topology, roles)]
+    found = [_judged(machine, topology, roles, wishes, Setting(knob, address), place) for address, place in _places(machine, topology, knob)]
+    if "{irq}" in knob.address:
+        return _without_interrupts(machine, topology, knob) + found
+    reason = "no NIC found" if "{" in knob.address or knob.way == "ethtool" else "not available on this machine"
+    return found or [Setting(knob, "", state=SKIPPED, reason=reason)]
 
 
 def _without_interrupts(machine: Machine, topology: Topology, knob: Knob) -> list[Setting]:
@@ -79,7 +82,7 @@ def _directive(machine: Machine, knob: Knob, topology: Topology, roles: layout.L
     if not topology.cards:
         return Setting(knob, "", state=SKIPPED, reason="no NIC found")
     line = directives.line(knob.value(mode), topology, roles)
-    if line == realtime.LINE and (reason := realtime.obstacle(machine, roles)):
+    if line == realtime.LINE and (reason := realtime.obstacle(machine, roles, mode)):
         return Setting(knob, "", state=SKIPPED, reason=reason)
     return Setting(knob, "", wanted=line, state=PRINTED)
 
@@ -112,11 +115,12 @@ def _places(machine: Machine, topology: Topology, knob: Knob) -> list:
     if "{irq}" in knob.address:
         return [
             (f"file:{knob.address.replace('{irq}', str(number))}", Place(card, queue))
-            for card in topology.cards for queue, number in card.interrupts]
+            for card in topology.cards for queue, number in card.interrupts if number is not None]
     if "{nic}" in knob.address:
         return [
             (f"file:{path}", Place(card, _queue(path)))
-            for card in topology.cards for path in _paths(machine, knob.address.replace("{nic}", card.name))]
+            for card in topology.cards for path in _paths(machine, knob.address.replace("{nic}", card.name))
+            if card.has_queue(_queue(path))]
     return [(f"file:{path}", Place()) for path in _paths(machine, knob.address)]
 
 

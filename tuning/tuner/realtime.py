@@ -1,11 +1,10 @@
-"""Whether a machine suits `core-realtime yes`.
+"""Whether a machine suits `core-realtime yes`. This is the only place that decides it.
 
 A busy core returns to normal priority by itself, but only between two commands. During one long command, other tasks on its CPU get
 only what the kernel's throttling keeps for them. And a node that is refused the priority does not start, so doubt counts against it.
 """
 
 import gzip
-import re
 import zlib
 
 from . import cpulist
@@ -20,11 +19,18 @@ RESERVING_KERNEL = (6, 12)
 CONTAINER_MARKS = ("/run/systemd/container", "/run/.containerenv", "/.dockerenv")
 
 
-def obstacle(machine: Machine, layout: Layout) -> str:
+def obstacle(machine: Machine, layout: Layout, mode: str) -> str:
     """Why the setting is not recommended here. Empty if it is."""
     # Interrupts that have CPUs of their own also leave those to logins and to the node's file I/O.
     if shared := set(layout.shards) & set(layout.interrupts):
         return f"the cores share CPU {cpulist.text(shared)} with NIC interrupts"
+    if mode == "polling":
+        return "in the mode polling, the kernel processes deferred packets on the cores' CPUs"
+    return kernel_obstacle(machine)
+
+
+def kernel_obstacle(machine: Machine) -> str:
+    """The part of `obstacle` that holds for any layout and mode."""
     if any(map(machine.exists, CONTAINER_MARKS)):
         return "a container may share its CPUs, and may be refused real-time priority"
     return _throttling_obstacle(machine) or _cgroup_obstacle(machine)
@@ -36,8 +42,7 @@ def _throttling_obstacle(machine: Machine) -> str:
     except ValueError:
         return "kernel.sched_rt_runtime_us cannot be read"
     if not 0 <= runtime < period:
-        version = tuple(map(int, re.findall(r"\d+", machine.read_or("/proc/sys/kernel/osrelease"))[:2]))
-        if version >= RESERVING_KERNEL:
+        if machine.kernel_version >= RESERVING_KERNEL:
             return ""
         return f"kernel.sched_rt_runtime_us is {runtime}, so a long command could starve the kernel's workers"
     if runtime <= BUSY_SHARE * period:

@@ -17,7 +17,8 @@ class Core:
 
 @dataclass(frozen=True)
 class Card:
-    """A network card. `node` is None when the machine does not tell; `interrupts` pairs a queue with its IRQ number."""
+    """A network card. `node` is None when the machine does not tell; `interrupts` pairs a queue with its IRQ number,
+    which is None for a queue that `forecast` adds."""
 
     name: str
     node: object
@@ -29,6 +30,9 @@ class Card:
     #: The receive queues that new connections can arrive on.
     rss_queues: frozenset[int]
     has_link: bool
+
+    def has_queue(self, queue: int) -> bool:
+        return queue < max(self.receive_queues, self.send_queues, 1)
 
 
 @dataclass

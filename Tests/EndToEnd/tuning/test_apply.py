@@ -117,18 +117,12 @@ def test_irqbalance_is_warned_of(machine):
     assert "warning: irqbalance runs" in machine.run("plan")
 
 
-def test_a_share_of_the_flow_table_is_a_power_of_two(tmp_path):
-    machine = FakeMachine(tmp_path, nodes=[[(cpu,) for cpu in range(8)]]).card(queues=3).settled()
-    machine.run("apply", "--only", "nic")
-    assert machine.text("sys/class/net/eth0/queues/rx-2/rps_flow_cnt") == "8192"
-
-
 def test_software_steers_where_there_are_too_few_queues(tmp_path):
     machine = FakeMachine(tmp_path, nodes=[[(cpu,) for cpu in range(8)]]).card(queues=2).settled()
     applied = machine.run("apply", "--only", "nic")
     assert machine.text("sys/class/net/eth0/queues/rx-1/rps_cpus") == "ff"
-    assert machine.sysctl("net/core/rps_sock_flow_entries") == "32768"
-    assert machine.text("sys/class/net/eth0/queues/rx-0/rps_flow_cnt") == "16384"
+    assert machine.sysctl("net/core/rps_sock_flow_entries") == "0"
+    assert machine.text("sys/class/net/eth0/queues/rx-0/rps_flow_cnt") == "0"
     assert machine.text("sys/class/net/eth0/queues/tx-1/xps_cpus") == "aa"
     assert "set      eth0 channels combined: 4 -> 8" in applied
     assert machine.ethtool()["channels"]["now"]["Combined"] == "8"

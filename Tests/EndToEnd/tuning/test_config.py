@@ -87,6 +87,7 @@ def test_only_the_polling_mode_defers_interrupts(machine):
     def deferral():
         return [machine.text(f"sys/class/net/eth0/{name}") for name in ("napi_defer_hard_irqs", "gro_flush_timeout")]
 
+    machine.file("proc/sys/kernel/osrelease", "6.9.0")
     machine.file("sys/class/net/eth0/gro_flush_timeout", "20000")
     machine.run("apply", "--only", "nic", "--mode", "latency")
     assert deferral() == ["0", "20000"]
@@ -94,8 +95,25 @@ def test_only_the_polling_mode_defers_interrupts(machine):
     machine.run("apply", "--only", "nic", "--mode", "polling")
     assert deferral() == ["2", "200000"]
     assert {"prefer-busy-poll yes", "busy-poll-usecs 50"} <= set(machine.run("config", "--mode", "polling").splitlines())
+    machine.run("apply", "--only", "nic")
+    assert deferral() == ["0", "0"]
     machine.run("revert")
     assert deferral() == ["0", "20000"]
+
+
+@pytest.mark.parametrize(("release", "queues", "reason"), [("6.8.0", 4, "needs Linux 6.9"), ("6.9.0", 3, "needs a NIC queue for each")])
+def test_the_polling_mode_says_why_it_defers_nothing(tmp_path, release, queues, reason):
+    machine = FakeMachine(tmp_path, nodes=PLAIN).card(queues=queues).settled()
+    machine.file("proc/sys/kernel/osrelease", release)
+    applied = machine.run("apply", "--only", "nic", "--mode", "polling", "--keep-links")
+    assert f"skipped  eth0/napi_defer_hard_irqs: 0  (the mode polling {reason}" in applied
+    assert f"# node.prefer-busy-poll: the mode polling {reason}" in machine.run("config", "--mode", "polling")
+
+
+def test_cores_that_poll_with_deferred_interrupts_keep_normal_priority(tmp_path):
+    machine = with_kernel(FakeMachine(tmp_path, nodes=SMT), {"proc/sys/kernel/osrelease": "6.12.0", "boot/config-6.12.0": "CONFIG_SMP=y"})
+    assert realtime_line(machine, "--mode", "latency") == "core-realtime yes"
+    assert "deferred packets" in realtime_line(machine, "--mode", "polling")
 
 
 def test_nothing_is_set_without_a_nic(tmp_path):
