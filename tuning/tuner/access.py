@@ -2,7 +2,7 @@
 
     file:/proc/sys/net/core/somaxconn    a file of the kernel
     ethtool:eth0:rings:rx                a setting of a card
-    limit:LimitNOFILE                    a line of our drop-ins of the service, the one and the many
+    limit:LimitMEMLOCK                   a line of our drop-ins of the service, the one and the many
 """
 
 from . import cpulist, ethtool, values

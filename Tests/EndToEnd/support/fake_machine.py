@@ -31,7 +31,7 @@ def knobs() -> list:
 
 
 SYSCTLS = {
-    "net/core/somaxconn": "4096", "net/core/netdev_max_backlog": "1000", "net/core/busy_poll": "0", "net/core/busy_read": "0",
+    "net/core/somaxconn": "128", "net/core/netdev_max_backlog": "1000", "net/core/busy_poll": "0", "net/core/busy_read": "0",
     "net/core/rps_sock_flow_entries": "0", "net/ipv4/tcp_max_syn_backlog": "2048",
     "net/ipv4/tcp_rmem": "4096\t131072\t6291456", "net/ipv4/tcp_wmem": "4096\t16384\t33554432",
     "net/ipv4/tcp_congestion_control": "bbr", "net/ipv4/tcp_available_congestion_control": "reno cubic bbr",

@@ -17,18 +17,16 @@ def test_looking_changes_nothing(machine, verb):
 
 def test_the_plan_says_from_what_to_what(machine):
     plan = machine.run("plan")
-    assert "net/core/somaxconn: 4096 -> 65535" in plan
-    assert "net/ipv4/tcp_congestion_control: bbr -> cubic" in plan
-    # Only the numbers that are too small grow, and what is enough is no change.
-    assert "net/ipv4/tcp_rmem: 4096 131072 6291456 -> 4096 131072 16777216" in plan
-    assert "net/ipv4/tcp_wmem" not in plan
+    assert "net/core/somaxconn: 128 -> 4096" in plan
+    # What is enough is no change.
+    assert "fs/nr_open" not in plan
     assert "eth0 rings rx: 512 -> 1024" in plan
     assert "isolcpus" not in plan and "skipped  boot.nohz_full" in plan
 
 
 def test_modes_differ_and_groups_narrow(machine):
-    assert "net/core/busy_read: 0 -> 50" in machine.run("plan", "--mode", "latency")
-    assert "busy_read" not in machine.run("plan")
+    assert "adaptive-rx: off -> on" in machine.run("plan")
+    assert "adaptive-rx" not in machine.run("plan", "--mode", "latency")
     only = machine.run("plan", "--only", "irq,cpu")
     assert "irq/40/smp_affinity_list" in only and "somaxconn" not in only
     assert "unknown group" in machine.run("plan", "--only", "wishes", status=2)
@@ -40,8 +38,8 @@ def test_modes_differ_and_groups_narrow(machine):
 def test_apply_then_revert_leaves_the_machine_byte_for_byte(machine):
     before = machine.tree(without=[LOG])
     applied = machine.run("apply")
-    assert "set      net/core/somaxconn: 4096 -> 65535" in applied
-    assert machine.sysctl("net/core/somaxconn") == "65535"
+    assert "set      net/core/somaxconn: 128 -> 4096" in applied
+    assert machine.sysctl("net/core/somaxconn") == "4096"
     assert machine.text("proc/irq/42/smp_affinity_list") == "2"
     assert machine.text("sys/class/net/eth0/queues/tx-1/xps_cpus") == "2"
     # The processor's settings are shown, and left to whoever owns the machine.
@@ -58,7 +56,7 @@ def test_two_applies_then_revert_restore_the_first_originals(machine):
     before = machine.tree(without=[LOG])
     machine.run("apply", "--only", "sysctl,nic")
     machine.run("apply", "--mode", "latency", "--siblings", "shards")
-    assert machine.sysctl("net/core/busy_read") == "50"
+    assert machine.ethtool()["coalescing"]["now"]["Adaptive RX"] == "off"
     # A second apply of the same finds nothing to do.
     assert "nothing to change" in machine.run("apply", "--mode", "latency")
     machine.run("revert")
@@ -77,20 +75,20 @@ def test_what_somebody_changed_since_is_reported_and_stays(machine):
     machine.file("proc/sys/net/core/somaxconn", "8192")
     assert "drift    net/core/somaxconn" in machine.run("status", status=1)
     told = machine.run("revert", status=1)
-    assert "drift    net/core/somaxconn: 8192 is neither the applied value (65535) nor the original (4096)" in told
+    assert "drift    net/core/somaxconn: 8192 is neither the applied value (4096) nor the original (128)" in told
     assert machine.sysctl("net/core/somaxconn") == "8192"
     # The others went back; what is left stays known, until it is forced.
-    assert machine.sysctl("net/ipv4/tcp_congestion_control") == "bbr"
+    assert machine.sysctl("net/ipv4/tcp_slow_start_after_idle") == "1"
     assert machine.run("status", status=1).count("\n") == 1
     machine.run("revert", "--force")
-    assert machine.sysctl("net/core/somaxconn") == "4096"
+    assert machine.sysctl("net/core/somaxconn") == "128"
     assert "nothing is applied" in machine.run("status")
 
 
 def test_somebody_who_restored_the_original_is_no_drift(machine):
     before = machine.tree()
     machine.run("apply", "--only", "sysctl")
-    machine.file("proc/sys/net/core/somaxconn", "4096")
+    machine.file("proc/sys/net/core/somaxconn", "128")
     assert "original net/core/somaxconn" in machine.run("status")
     machine.run("revert")
     assert machine.tree() == before

@@ -77,6 +77,15 @@ def test_the_kernels_configuration_is_also_read_from_proc(tmp_path):
     assert realtime_line(machine) == "core-realtime yes"
 
 
+@pytest.mark.parametrize("mode", ["throughput", "latency", "polling"])
+def test_settings_with_a_risk_and_no_gain_are_left_alone(machine, mode):
+    assert "zero-copy" not in machine.run("config", "--mode", mode)
+    names = ("core/busy_read", "core/busy_poll", "ipv4/tcp_rmem", "ipv4/tcp_wmem", "ipv4/tcp_congestion_control")
+    before = [machine.sysctl(f"net/{name}") for name in names]
+    machine.run("apply", "--mode", mode, "--keep-links")
+    assert [machine.sysctl(f"net/{name}") for name in names] == before
+
+
 def test_only_the_latency_mode_polls(tmp_path):
     machine = FakeMachine(tmp_path).card()
     assert "busy-poll-usecs 0" in machine.run("config").splitlines()

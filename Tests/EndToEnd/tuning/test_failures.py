@@ -26,9 +26,13 @@ def test_a_knob_that_this_kernel_lacks_is_skipped_with_the_reason(machine):
     assert machine.tree() == before
 
 
-def test_a_congestion_control_that_is_not_offered_is_not_asked_for(machine):
+def test_a_congestion_control_that_is_not_offered_is_not_asked_for(machine, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("profiles")
+    (folder / "sysctl.conf").write_text(
+        "[a]\nfile = /proc/sys/net/ipv4/tcp_congestion_control\nneeds = tcp_available_congestion_control\n"
+        "value = instead-of bbr cubic\nwhat = w\nwhy = y\nmeasured = 1\n")
     machine.file("proc/sys/net/ipv4/tcp_available_congestion_control", "reno bbr")
-    assert "does not offer cubic" in machine.run("apply", "--only", "sysctl")
+    assert "does not offer cubic" in machine.run("apply", "--profiles", folder)
     assert machine.sysctl("net/ipv4/tcp_congestion_control") == "bbr"
 
 
@@ -39,9 +43,9 @@ def test_a_file_that_cannot_be_written_fails_and_the_others_are_set(machine):
     path.symlink_to("/proc/sys/kernel/cap_last_cap")
     applied = machine.run("apply", "--only", "sysctl", status=1)
     assert "FAILED   net/core/netdev_max_backlog" in applied and "was refused: Permission denied" in applied
-    assert machine.sysctl("net/core/somaxconn") == "65535"
-    machine.run("revert")
     assert machine.sysctl("net/core/somaxconn") == "4096"
+    machine.run("revert")
+    assert machine.sysctl("net/core/somaxconn") == "128"
 
 
 def test_a_value_that_the_kernel_refuses_fails(machine):
@@ -96,7 +100,7 @@ def test_killed_between_two_writes(machine):
     # The channels are already 4, so the first ring is where it dies: sysctls are set, queues are not.
     machine.ethtool(deadly=["-G"])
     machine.run("apply", status=-9)
-    assert machine.sysctl("net/core/somaxconn") == "65535"
+    assert machine.sysctl("net/core/somaxconn") == "4096"
     assert machine.text("sys/class/net/eth0/queues/tx-1/xps_cpus") == "00000000,00000000"
     machine.ethtool(deadly=[])
     machine.run("revert")
@@ -109,7 +113,7 @@ def test_an_apply_after_a_death_keeps_the_first_originals(machine):
     machine.ethtool(deadly=[])
     machine.run("apply")
     machine.run("revert")
-    assert machine.sysctl("net/core/somaxconn") == "4096"
+    assert machine.sysctl("net/core/somaxconn") == "128"
     assert machine.ethtool()["rings"]["now"]["RX"] == "512"
 
 
@@ -180,7 +184,7 @@ def test_two_at_once_are_excluded(machine):
     with open(lock) as held:
         fcntl.flock(held, fcntl.LOCK_EX)
         assert "another run is changing this machine" in machine.run("apply", "--only", "sysctl", status=1)
-        assert machine.sysctl("net/core/somaxconn") == "4096"
+        assert machine.sysctl("net/core/somaxconn") == "128"
     lock.unlink()
     for folder in ("var/lib/coronet-tune", "var/lib", "var"):
         (machine.root / folder).rmdir()

@@ -29,11 +29,8 @@ def in_namespace(folder: Path, script: str):
 
 
 def test_sysctls_of_the_real_kernel(tmp_path):
-    # (In a namespace, congestion control is limited to what the machine allows to everybody.)
-    kept = [
-        knob for knob in knobs()
-        if knob.group == "sysctl" and knob.scope == "network namespace" and not knob.name.endswith("congestion_control")]
-    assert len(kept) >= 5
+    kept = [knob for knob in knobs() if knob.group == "sysctl" and knob.scope == "network namespace"]
+    assert len(kept) >= 2
     (tmp_path / "sysctl.conf").write_text("".join(
         f"[{knob.name}]\nfile = {knob.address}\nvalue = {knob.value('throughput')}\nwhat = w\nwhy = y\nmeasured = 1\n" for knob in kept))
     names = " ".join(knob.address for knob in kept)

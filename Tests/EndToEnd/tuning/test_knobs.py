@@ -48,7 +48,16 @@ def test_profiles_of_ones_own(machine, tmp_path_factory):
     folder = tmp_path_factory.mktemp("profiles")
     (folder / "sysctl.conf").write_text("[a]\nfile = /proc/sys/vm/swappiness\nvalue = 7\nwhat = w\nwhy = y\nmeasured = 1\n")
     machine.run("apply", "--profiles", folder)
-    assert machine.sysctl("vm/swappiness") == "7" and machine.sysctl("net/core/somaxconn") == "4096"
+    assert machine.sysctl("vm/swappiness") == "7" and machine.sysctl("net/core/somaxconn") == "128"
     # Taking back needs no profile: what was done is in the journal.
     machine.run("revert")
     assert machine.sysctl("vm/swappiness") == "60"
+
+
+def test_of_several_numbers_only_those_that_are_too_small_grow(machine, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("profiles")
+    (folder / "sysctl.conf").write_text("".join(
+        f"[{name}]\nfile = /proc/sys/net/ipv4/{name}\nvalue = at-least 4096 16384 16777216\nwhat = w\nwhy = y\nmeasured = 1\n"
+        for name in ("tcp_rmem", "tcp_wmem")))
+    plan = machine.run("plan", "--profiles", folder)
+    assert "net/ipv4/tcp_rmem: 4096 131072 6291456 -> 4096 131072 16777216" in plan and "tcp_wmem" not in plan

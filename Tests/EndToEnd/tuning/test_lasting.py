@@ -38,11 +38,11 @@ def test_what_lasts_is_in_files_of_our_own_that_revert_removes(machine):
     applied = machine.run("apply", "--persist", "--nic", "eth0")
     assert "wrote    /etc/sysctl.d/90-coronet.conf" in applied
     lines = machine.text("etc/sysctl.d/90-coronet.conf").splitlines()
-    assert "net.core.somaxconn = 65535" in lines
+    assert "net.core.somaxconn = 4096" in lines
     # Only what was changed: enough already, or ours to compute at boot, is not in it.
-    assert not any("tcp_wmem" in line or "rps" in line for line in lines[1:] if "flow_entries" not in line)
+    assert not any("nr_open" in line or "rps" in line for line in lines[1:])
     limits = machine.text("etc/systemd/system/coronet.service.d/90-tune.conf")
-    assert "LimitNOFILE=1048576" in limits and "LimitMEMLOCK=infinity" in limits
+    assert "LimitMEMLOCK=infinity" in limits
     # Instances have the same.
     assert machine.text("etc/systemd/system/coronet@.service.d/90-tune.conf") == limits
     unit = machine.text(UNIT)
@@ -60,7 +60,7 @@ def test_two_lasting_applies_leave_one_whole_file(machine):
     machine.run("apply", "--persist", "--only", "sysctl")
     machine.run("apply", "--persist", "--only", "memory,limits", "--mode", "latency")
     lines = machine.text("etc/sysctl.d/90-coronet.conf").splitlines()
-    assert "net.core.somaxconn = 65535" in lines and "vm.swappiness = 1" in lines
+    assert "net.core.somaxconn = 4096" in lines and "vm.swappiness = 1" in lines
     machine.run("revert")
     assert machine.tree(without=[LOG]) == before
 
@@ -70,7 +70,7 @@ def test_what_was_applied_before_lasts_once_that_is_asked(machine):
     machine.run("confirm")
     assert "to write: /etc/sysctl.d/90-coronet.conf" in machine.run("check", "--persist", "--only", "sysctl", status=1)
     machine.run("apply", "--persist")
-    assert "net.core.somaxconn = 65535" in machine.text(SYSCTL)
+    assert "net.core.somaxconn = 4096" in machine.text(SYSCTL)
     machine.run("check", "--persist")
     assert "nothing to change" in machine.run("apply", "--persist")
     boot(machine)
@@ -91,7 +91,7 @@ def test_what_lasts_goes_on_lasting_when_one_limit_changed(machine, tmp_path_fac
     machine.run("apply", "--persist", "--only", "limits")
     folder = tmp_path_factory.mktemp("profiles")
     text = (profile.FOLDER / "limits.conf").read_text()
-    (folder / "limits.conf").write_text(text.replace("value = 1048576", "value = 1000000", 1))
+    (folder / "limits.conf").write_text(text.replace("= LimitMEMLOCK", "= LimitNOFILE").replace("infinity", "1000000"))
     machine.run("apply", "--persist", "--profiles", folder)
     assert machine.text(LIMITS).splitlines()[1:] == ["[Service]", "LimitMEMLOCK=infinity", "LimitNOFILE=1000000"]
 
@@ -177,7 +177,7 @@ def test_after_a_boot_only_what_lasts_is_ours(machine):
     told = machine.run("revert")
     assert "gone     irq/41/smp_affinity_list: the last boot undid it" in told
     assert machine.text("proc/irq/41/smp_affinity_list") == "3"
-    assert machine.sysctl("net/core/somaxconn") == "4096"
+    assert machine.sysctl("net/core/somaxconn") == "128"
 
 
 def test_limits_of_one_of_the_two_services_are_not_enough(machine):

@@ -27,7 +27,7 @@ def test_a_link_reset_on_the_default_route_is_refused(remote):
     assert "REFUSED  eth0 rings rx: 512 -> 1024" in applied and "--allow-link-reset" in applied
     assert not any(words.startswith("-G") for words in remote.set_by_ethtool())
     # The rest is done.
-    assert remote.sysctl("net/core/somaxconn") == "65535"
+    assert remote.sysctl("net/core/somaxconn") == "4096"
 
 
 @pytest.mark.parametrize("route", ["bond", "ipv6", "unknown"])
@@ -51,9 +51,9 @@ def test_unconfirmed_link_resets_are_undone(remote):
     until(lambda: remote.ethtool()["rings"]["now"]["RX"] == "512")
     until(lambda: "undone in" not in remote.run("status"))
     # What does not reset the link is kept, and known.
-    assert remote.sysctl("net/core/somaxconn") == "65535"
-    remote.run("revert")
     assert remote.sysctl("net/core/somaxconn") == "4096"
+    remote.run("revert")
+    assert remote.sysctl("net/core/somaxconn") == "128"
 
 
 def test_confirmed_link_resets_stay(remote):

@@ -39,7 +39,7 @@ def test_a_purge_leaves_what_revert_needs(machine):
     assert "still tuned" in purge(machine)
     assert not (machine.root / "var/lib/coronet").exists()
     machine.run("revert")
-    assert machine.sysctl("net/core/somaxconn") == "4096"
+    assert machine.sysctl("net/core/somaxconn") == "128"
     assert not (machine.root / JOURNAL).exists()
     assert not [path for path in machine.root.glob("etc/**/*") if "tune" in path.name or "coronet" in path.name]
 

@@ -10,11 +10,11 @@ from support.fake_machine import CPU_LAYOUT, FakeMachine
 
 def test_the_plan_gives_reasons_and_the_next_command(machine):
     plan = machine.run("plan", "--only", "sysctl", "--mode", "latency")
-    assert plan.count("  change ") == plan.count("why: ") > 0
+    assert plan.count("  change ") + plan.count("  advice ") == plan.count("why: ") > 0
     assert "Nothing was changed." in plan
     machine.run(*shlex.split(plan.partition("To apply this plan: ")[2])[2:])
     after = machine.run("plan", "--only", "sysctl", "--mode", "latency")
-    assert "somaxconn" not in after and "To apply" not in after
+    assert "core/somaxconn" not in after and "To apply" not in after
 
 
 def test_advice_that_is_already_followed_is_left_out(machine):

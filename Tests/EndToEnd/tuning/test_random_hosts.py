@@ -77,5 +77,9 @@ def test_interrupts_are_deferred_only_for_cores_that_poll_their_own_queue(tuned)
         assert tuned.host.sysctl("kernel/osrelease").startswith("6.12") and tuned.lines["connection-steering"] != "no"
 
 
+def test_the_node_uses_the_accept_queue_that_the_kernel_allows(tuned):
+    assert tuned.lines["tcp-backlog"] == tuned.host.sysctl("net/core/somaxconn")
+
+
 def test_the_lines_name_the_cpus_that_they_are_for(tuned):
     assert numbers(re.search(r"^#.* cpus (\S+)$", tuned.config, re.MULTILINE)[1]) == tuned.shards

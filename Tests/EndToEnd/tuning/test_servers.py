@@ -144,7 +144,7 @@ def test_placing_no_interrupt_is_a_failure(machine, reason):
     assert f"MISSING  irq.affinity  ({reason}" in machine.run("plan")
     assert "1 missing" in machine.run("check", "--only", "irq", status=1)
     assert f"FAILED   irq.affinity  ({reason}" in machine.run("apply", "--only", "sysctl,irq", status=1)
-    assert machine.sysctl("net/core/somaxconn") == "65535"
+    assert machine.sysctl("net/core/somaxconn") == "4096"
 
 
 def test_a_nic_without_interrupts_beside_another_is_skipped(machine):
