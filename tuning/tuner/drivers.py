@@ -20,8 +20,7 @@ _QUEUE = re.compile(r"(?:[rt]x-|-fp-|_comp|put\.)\d+$", re.IGNORECASE)
 
 def name(machine: Machine, port: str) -> str:
     """The port's driver; empty for a virtual interface."""
-    link = machine.path(f"/sys/class/net/{port}/device/driver")
-    return link.readlink().name if link.is_symlink() else ""
+    return machine.link_name(f"/sys/class/net/{port}/device/driver")
 
 
 def queue_interrupts(port: str, labels: dict[int, str]) -> list[tuple[int, int]]:

@@ -1,8 +1,10 @@
 """The machine as files and commands under one root: `/`, or a folder that plays a machine in tests."""
 
+import gzip
 import os
 import re
 import subprocess
+import zlib
 from pathlib import Path
 
 
@@ -28,10 +30,12 @@ class Machine:
     def read(self, path: str) -> str:
         """A file's text without the spaces around it; `Absent` when it is not there or cannot be asked."""
         try:
+            if path.endswith(".gz"):
+                return gzip.decompress(self.path(path).read_bytes()).decode(errors="replace").strip()
             return self.path(path).read_text().strip()
         except FileNotFoundError:
             raise Absent(f"there is no {path} here") from None
-        except (OSError, UnicodeDecodeError) as error:
+        except (OSError, UnicodeDecodeError, EOFError, zlib.error) as error:
             raise Absent(f"{path} cannot be read: {_reason(error)}") from None
 
     def read_or(self, path: str, default: str = "") -> str:
@@ -55,6 +59,11 @@ class Machine:
 
     def exists(self, path: str) -> bool:
         return self.path(path).exists()
+
+    def link_name(self, path: str) -> str:
+        """The last component of a symbolic link's target; empty if there is no such link."""
+        link = self.path(path)
+        return link.readlink().name if link.is_symlink() else ""
 
     def names(self, folder: str) -> list:
         """The names in a folder, sorted; none when there is no such folder."""

@@ -12,6 +12,8 @@ from .topology import Topology
 CHANGE, HOLDS, SKIPPED, REFUSED, PRINTED = "change", "holds", "skipped", "refused", "printed"
 #: There is nothing to set where there must be something; `check` and `apply` fail.
 MISSING = "missing"
+#: Exists while irqbalance runs.
+IRQBALANCE = "/run/irqbalance"
 
 
 @dataclass

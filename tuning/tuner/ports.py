@@ -34,8 +34,13 @@ def has_link(machine: Machine, name: str) -> bool:
 
 def below(machine: Machine, name: str) -> set[str]:
     """The interfaces that this one is stacked on, at any depth."""
-    lower = {entry.removeprefix("lower_") for entry in machine.names(f"{_NET}/{name}") if entry.startswith("lower_")}
-    return lower.union(*(below(machine, other) for other in lower))
+    found: set[str] = set()
+    waiting = [name]
+    while waiting:
+        lower = {entry.removeprefix("lower_") for entry in machine.names(f"{_NET}/{waiting.pop()}") if entry.startswith("lower_")}
+        waiting += lower - found
+        found |= lower
+    return found
 
 
 def _is_enabled(machine: Machine, name: str) -> bool:

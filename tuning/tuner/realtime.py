@@ -4,9 +4,6 @@ A busy core returns to normal priority by itself, but only between two commands.
 only what the kernel's throttling keeps for them. And a node that is refused the priority does not start, so doubt counts against it.
 """
 
-import gzip
-import zlib
-
 from . import cpulist
 from .layout import Layout
 from .machine import Machine
@@ -61,7 +58,4 @@ def _cgroup_obstacle(machine: Machine) -> str:
 
 def _kernel_options(machine: Machine) -> list[str]:
     text = machine.read_or(f"/boot/config-{machine.read_or('/proc/sys/kernel/osrelease')}")
-    try:
-        return (text or gzip.decompress(machine.path("/proc/config.gz").read_bytes()).decode(errors="replace")).splitlines()
-    except (OSError, EOFError, zlib.error):
-        return []
+    return (text or machine.read_or("/proc/config.gz")).splitlines()

@@ -46,7 +46,7 @@ def _rdma(machine: Machine, address: str) -> str:
 def standing(machine: Machine, address: str, wanted: str) -> str | None:
     """Why this change was refused when it was last tried. None if it was not, or if the cause has gone since."""
     record = _load(machine).get(address)
-    if record is None or record["wanted"] != wanted or record["rdma"] != _rdma(machine, address):
+    if record is None or record["rdma"] != _rdma(machine, address) or record["wanted"] != wanted:
         return None
     return record["reason"]
 
