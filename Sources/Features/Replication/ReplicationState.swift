@@ -143,7 +143,7 @@ package struct ReplicationState: ~Copyable {
         if isLoading || feeds.contains(where: { $0.catchUp != nil }) || !coordinator.snapshotFiles.isEmpty {
             due = min(due, now + 1)
         }
-        return Instant(nanoseconds: UInt64(due) * 1_000_000)
+        return senders.reduce(Instant(nanoseconds: UInt64(due) * 1_000_000)) { min($0, $1.probeAt ?? $0) }
     }
 }
 

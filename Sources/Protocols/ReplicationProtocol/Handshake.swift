@@ -56,7 +56,7 @@ package struct Handshake {
         commands.append(["REPLCONF", "version", "9.0.0"])
         commands.append(
             ["REPLCONF", "capa", "eof", "capa", "psync2", "capa", CatchUpProgress.capability]
-                + (replica.acceptsFlows ? ["capa", "flows"] : []))
+                + (replica.acceptsFlows ? ["capa", Frame.probeCapability, "capa", "flows"] : []))
         // PSYNC names the first byte that is wanted, counting from 1.
         let psync = ["PSYNC", knownID ?? "?", replica.position.map { "\($0.offset + 1)" } ?? "-1"]
         commands.append(replica.isFailover ? psync + ["FAILOVER"] : psync)

@@ -11,6 +11,7 @@ package struct ReplicaOptions: Sendable {
     package private(set) var acceptsNewID = false
     /// It can take the stream over several connections.
     package private(set) var acceptsFlows = false
+    package private(set) var acceptsProbes = false
     /// The primary's answer to that, if it agrees.
     package var flowOffer: FlowOffer?
     /// It counts as syncing until it is told that it has caught up.
@@ -42,6 +43,7 @@ package struct ReplicaOptions: Sendable {
             if value.lowercased() == "import" { role.isImport = true }
             if value.lowercased() == "psync2" { acceptsNewID = true }
             if value.lowercased() == CatchUpProgress.capability { awaitsCatchUpNotice = true }
+            if value.lowercased() == Frame.probeCapability { acceptsProbes = true }
             if value.lowercased() == "flows" { (acceptsFlows, server) = (true, .coronet) }
         case "version":
             // Coronet also announces Valkey's version, but before its capabilities. Valkey does so after them.

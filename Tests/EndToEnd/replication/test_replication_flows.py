@@ -5,6 +5,7 @@ import contextlib
 import random
 import select
 import socket
+import struct
 import threading
 
 import pytest
@@ -242,6 +243,22 @@ def test_large_writes_pass_down_a_chain_with_an_aof(start):
             ask(primary, "SET", f"large{number}", random.Random(number).randbytes(3_000_000))
     assert_copies(primary, middle, last)
     assert syncs(primary) == syncs(middle) == (1, 0)
+
+
+@pytest.mark.parametrize("probes", [True, False])
+def test_a_probe_follows_the_last_frame_for_a_replica_that_skips_them(start, probes):
+    primary = start(with_cores(2, **{"repl-ping-replica-period": 3600}))
+    follow(start(with_cores(2)), primary)
+    with socket.create_connection(("127.0.0.1", primary.port), 60) as link, link.makefile("rb") as stream:
+        name, offset = position(primary)
+        link.sendall(f"REPLCONF capa eof {'capa probes' * probes} capa flows\r\nPSYNC {name} {int(offset) + 1}\r\n".encode())
+        assert stream.readline().startswith(b"+FLOWS") and stream.readline().startswith(b"+CONTINUE")
+        for number in range(3):
+            ask(primary, "SET", "key", f"value{number}")
+            _, length = struct.unpack("<QQ", stream.read(16))
+            assert stream.read(length).endswith(f"value{number}\r\n".encode())
+            if probes:
+                assert struct.unpack("<QQ", stream.read(16)) == (1, 0)
 
 
 def test_a_connection_joins_only_with_the_token_and_the_permission(start):

@@ -1,5 +1,6 @@
 import Hooks
 import Journal
+import Reactor
 import ReplicationProtocol
 import Synchronization
 
@@ -102,9 +103,25 @@ package final class FlowSender {
     var owesNotice = false
     /// What is left of the frame that it has taken.
     var frame: (cursor: Journal.Cursor, offsets: Range<Int64>)?
+    /// When it sends a probe, unless it has sent more by then.
+    ///
+    /// TCP notices the loss of a connection's last packet only after 200 ms, and the replica can apply no later frame of any connection
+    /// meanwhile. On a single connection the next write would reveal the loss; here that may take another one.
+    private(set) var probeAt: Instant?
 
     init(group: FlowGroup, number: Int, client: ClientID) {
         (self.group, self.number, self.client) = (group, number, client)
+    }
+
+    func noteSend(at now: Instant) {
+        if group.request.options.acceptsProbes { probeAt = now.advanced(byMillis: 3) }
+    }
+
+    /// True once when a probe is due.
+    package func takeProbe(at now: Instant) -> Bool {
+        guard let due = probeAt, due <= now else { return false }
+        probeAt = nil
+        return true
     }
 
     /// Whether it has something of its own to send, or the group has bytes before `offset` that any connection may take.

@@ -119,6 +119,7 @@ extension ReplicationState {
                 group.noteUnfinished(sender.number, at: rest.isEmpty ? nil : rest.lowerBound)
             }
         }
+        if !buffer.isEmpty { sender.noteSend(at: inputs.moment.instant) }
         return !buffer.isEmpty
     }
 }

@@ -75,6 +75,11 @@ package final class Frame: Sendable {
         buffer.append(word: UInt64(offsets.lowerBound), length: 8)
         buffer.append(word: UInt64(offsets.count), length: 8)
     }
+
+    /// The offsets of a frame that says nothing, and is sent only to show TCP whether the packet before it was lost.
+    package static var probe: Range<Int64> { 1..<1 }
+    /// What a replica announces that skips those.
+    static var probeCapability: String { "probes" }
 }
 
 /// Turns what one connection receives into frames.
@@ -101,6 +106,10 @@ package struct FrameReader: ~Copyable {
             let (offset, length) = (input.bytes.word(at: position), input.bytes.word(at: position + 8))
             if expectsNotice, offset == 0, length == 0 {
                 (expectsNotice, position) = (false, position + Frame.headerBytes)
+                continue
+            }
+            if offset == Frame.probe.lowerBound, length == 0 {
+                position += Frame.headerBytes
                 continue
             }
             guard offset < 1 << 62, (1...UInt64(Frame.bytesMax)).contains(length) else {

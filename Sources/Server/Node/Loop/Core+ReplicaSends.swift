@@ -1,6 +1,7 @@
 import Hooks
 import Reactor
 import Replication
+import ReplicationProtocol
 import Wire
 
 // The sends on the connections of replicas. Replication fills their buffers.
@@ -64,9 +65,16 @@ extension CoreState {
     }
 
     fileprivate mutating func fill(_ sender: FlowSender, upTo offset: Int64) -> Bool {
-        guard sender.hasMore(before: offset), clients.isFreeToSend(sender.client) else { return false }
+        let probes = sender.takeProbe(at: base.instant)
+        guard probes || sender.hasMore(before: offset), clients.isFreeToSend(sender.client) else {
+            return false
+        }
         let index = sender.client.index
         clients.lendBuffer(index)
-        return replication.fill(sender, upTo: offset, into: &clients.connections[index].reply.buffer)
+        if replication.fill(sender, upTo: offset, into: &clients.connections[index].reply.buffer) {
+            return true
+        }
+        if probes { Frame.appendHeader(for: Frame.probe, to: &clients.connections[index].reply.buffer) }
+        return probes
     }
 }
