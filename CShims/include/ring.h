@@ -18,7 +18,6 @@ enum {
     coronet_send_report_usage = 1u << 3,   // 6.2: a zero-copy send's notification says whether the kernel copied
     coronet_receive_bundle = 1u << 4,      // 6.10: one receive fills several provided buffers
     coronet_feature_bundles = 1u << 14,    // 6.10
-    coronet_enter_abs_timer = 1u << 5,     // 6.12: the timeout of a wait is a point of the monotonic clock
     coronet_feature_min_wait = 1u << 15,   // 6.12: a wait for several completions that is content with one after a while
     coronet_enter_no_iowait = 1u << 7,     // 6.15: a waiting ring does not count as iowait
     coronet_feature_no_iowait = 1u << 17,  // 6.15
@@ -63,8 +62,8 @@ struct coronet_wait_argument {
 };
 
 // Why: io_uring_enter2 declares a signal set where it takes a wait argument. Goes if Swift may pass that.
-/// One enter that submits and waits. After `min_wait_micros` one completion is enough. `timeout_nanos` < 0 waits for ever; it is a
-/// point in time if the flags say so. Submissions taken, or a negative errno.
+/// One enter that submits and waits. After `min_wait_micros` one completion is enough. `timeout_nanos` < 0 waits for ever.
+/// Submissions taken, or a negative errno.
 static inline int coronet_enter_and_wait(
     unsigned ring, unsigned submit, unsigned wait, unsigned min_wait_micros, unsigned flags,
     long long timeout_nanos) {

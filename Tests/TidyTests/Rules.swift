@@ -179,7 +179,6 @@ enum Rules {
         "NodeProgram/ConfigCheck.swift": "access(2) takes a path",
         "NodeProgram/NodeListeners.swift": "unlink(2) of the Unix socket",
         "Node/Loop/Core+Flush.swift": "a reply buffer is lent to the ring until its send is over",
-        "Buffers/ZeroCopyReplies.swift": "a reply buffer is registered with the ring by address",
         "Persistence/AOF/Writing/AOFState+Write.swift": "a batch is lent to the ring until it is written",
         "Node/Loop/Core+Links.swift": "a link's buffer is lent to the ring until its send is over",
         "Node/Loop/Core+ReplicaSends.swift": "a buffer is lent to the ring until its send is over",

@@ -149,8 +149,8 @@ import Glibc
 
     // MARK: Marking
 
-    // An address does not identify memory: after free or realloc it may have other pages. Code that registers the pages with the
-    // kernel, or has mapped them, marks the buffer instead. Large buffers get an even capacity and some spare bytes behind it. A marked one has an odd
+    // An address does not identify memory: after free or realloc it may have other pages. Code that has mapped the pages
+    // marks the buffer instead. Large buffers get an even capacity and some spare bytes behind it. A marked one has an odd
     // capacity and the mark in those bytes, so the struct needs no field for it and every reallocation clears it.
 
     /// The smallest capacity that can be marked.

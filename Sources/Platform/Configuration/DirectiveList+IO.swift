@@ -8,7 +8,7 @@ extension Directive {
             "let one io_uring receive fill several buffers; Linux 6.16"),
         .init(
             "zero-copy-send-min-size", .memory(0...1_073_741_824), "0", .atStart, .honoured, .cores,
-            "send replies of this size and more, at least 16kb, from registered buffers without copying; 0 disables it"
+            "let the NIC read strings of 64kb and more from where they are stored, in replies of at least this size; 0 disables it"
         ),
         .init(
             "busy-poll-usecs", .integer(0...10000), "0", .atStart, .honoured, .cores,

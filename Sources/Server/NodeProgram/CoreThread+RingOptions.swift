@@ -10,9 +10,7 @@ extension CoreThread {
         options.receiveBundles = settings.io.receiveBundles
         options.busyPollMicros = settings.io.busyPollMicros
         options.prefersBusyPoll = settings.io.prefersBusyPoll
-        if settings.io.zeroCopyBytesMin > 0 {
-            options.zeroCopyBytesMax = max(1, ZeroCopyBuffers.budget(ringCount: node.coreCount))
-        }
+        options.zeroCopyBytesMin = settings.io.zeroCopyBytesMin
         ring.enable(options)
         guard settings.io.steering != .no else { return }
         let shared = listeners.filter { [.main, .memcached].contains(ListenerIndex(listener: $0.number)) }

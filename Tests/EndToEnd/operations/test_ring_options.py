@@ -92,7 +92,7 @@ def test_unread_replies_are_not_overwritten_by_later_ones(start):
 
 @needs_io_uring
 def test_replies_of_changing_sizes_beside_snapshots(start):
-    """Reply buffers are reallocated and freed all the time, and share the ring's buffer table with snapshot chunks."""
+    """Values are replaced and their pages given back right after they were sent."""
     node = start(ZERO_COPY)
     generator = random.Random(1)
     with node.connect() as client:
@@ -113,12 +113,38 @@ def test_replies_of_changing_sizes_beside_snapshots(start):
 @pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 def test_replies_are_copied_beyond_the_locked_memory_limit():
     programs.require("setpriv")
-    limited = ["prlimit", f"--memlock={2 << 20}", "setpriv", "--bounding-set", "-ipc_lock"]
+    limited = ["prlimit", f"--memlock={1 << 20}", "setpriv", "--bounding-set", "-ipc_lock"]
     with WrappedServer(limited, ZERO_COPY, cores=1) as node, node.connect() as client:
         value = random.Random(1).randbytes(3 << 20)
         client.ask("SET", "key", value)
         assert client.ask("GET", "key") == value
         assert counter(node, "ring_zero_copy_sends") == 0
+
+
+@needs_io_uring
+def test_readers_of_one_large_value_take_no_memory_for_it(start):
+    node = start({**ZERO_COPY, "maxmemory": "24mb", "maxmemory-policy": "allkeys-lru"})
+    value = random.Random(1).randbytes(8 << 20)
+    with ExitStack() as stack, node.connect() as client:
+        assert client.ask("SET", "key", value) == b"OK"
+        readers = [stack.enter_context(node.connect()) for _ in range(8)]
+        for reader in readers:
+            reader.send(encode("GET", "key"))
+        assert all(reader.read() == b"$8388608\r\n" + value + b"\r\n" for reader in readers)
+        assert counter(node, "ring_zero_copy_sends") > 0
+        assert node.info("stats")["evicted_keys"] == "0"
+
+
+@needs_io_uring
+def test_killing_a_client_that_never_reads_frees_its_deleted_value(start):
+    node = start(ZERO_COPY, cores=1)
+    with node.connect() as client, node.connect(receive_buffer=4096) as stuck:
+        before, number = int(node.info("memory")["used_memory"]), stuck.ask("CLIENT", "ID")
+        client.ask("SETRANGE", "key", 16 << 20, "x")
+        stuck.send(encode("GET", "key"))
+        wait_for(lambda: "cmd=get" in client.ask("CLIENT", "LIST", "ID", number).decode())
+        assert client.ask("DEL", "key") == client.ask("CLIENT", "KILL", "ID", number) == 1
+        wait_for(lambda: int(node.info("memory")["used_memory"]) < before + (4 << 20))
 
 
 def test_tls_and_unix_sockets_with_every_option(tmp_path):

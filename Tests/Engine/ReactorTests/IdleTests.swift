@@ -18,14 +18,9 @@ import Testing
         if TestTier.isLong { #expect(threadCPUMillis() - cpu <= 50) }
     }
 
-    @Test(arguments: [true, false]) func aDeadlineEndsTheWait(isAbsolute: Bool) throws {
+    @Test func aDeadlineEndsTheWait() throws {
         let loop = try TestLoop()
         loop.turn(millis: 0)
-        if isAbsolute, loop.ring.features.backend == .ioUring {
-            try #require(loop.ring.features.absoluteTimeouts)
-        } else {
-            loop.ring.features.absoluteTimeouts = false
-        }
         let start = loop.ring.now()
         // Not from the moment at which the turn begins to wait.
         usleep(20_000)

@@ -9,7 +9,7 @@ extension RingOptions {
         var options = RingOptions()
         options.registeredFiles = true
         options.receiveBundles = true
-        options.zeroCopyBytesMax = 1 << 20
+        options.zeroCopyBytesMin = 1
         options.busyPollMicros = 20
         return options
     }

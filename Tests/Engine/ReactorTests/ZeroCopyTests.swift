@@ -6,89 +6,93 @@ import Testing
 
 /// Serialized and small, because all rings of an unprivileged user share one locked-memory limit.
 @Suite(.serialized, EachBackend(), IOUringOnly()) struct ZeroCopyTests {
-    private static let size = 64 << 10
-
-    private func makeLoop(bytesMax: Int = 1 << 20) throws -> (TestLoop, ZeroCopyBuffers) {
+    private func makeLoop() throws -> TestLoop {
         let loop = try TestLoop()
         var options = RingOptions()
-        options.zeroCopyBytesMax = bytesMax
+        options.zeroCopyBytesMin = 1
         loop.ring.enable(options)
-        let buffers = loop.ring.zeroCopy
-        return (loop, try #require(buffers))
+        return loop
     }
 
-    /// New pages full of `byte`, in place of those at `address` if that is given.
-    private func mapPages(of byte: UInt8, at address: UnsafeRawPointer? = nil) -> UnsafeRawBufferPointer {
-        let flags = unsafe MAP_PRIVATE | MAP_ANONYMOUS | (address == nil ? 0 : MAP_FIXED)
-        let start = unsafe mmap(.init(mutating: address), Self.size, PROT_READ | PROT_WRITE, flags, -1, 0)
-        let pages = unsafe UnsafeMutableRawBufferPointer(start: start, count: Self.size)
-        unsafe pages.initializeMemory(as: UInt8.self, repeating: byte)
-        return UnsafeRawBufferPointer(pages)
+    private func send(_ bytes: UnsafeMutableRawBufferPointer, on socket: SocketID, of loop: TestLoop) {
+        let all = UnsafeRawBufferPointer(bytes)
+        unsafe loop.ring.send(socket, parts: [.init(rebasing: all[..<10]), .init(rebasing: all[10...])])
     }
 
-    @Test(arguments: [10_000, 1 << 20]) func sendsEveryByteAndReleasesTheBuffer(piece: Int) throws {
-        let (loop, buffers) = try makeLoop()
+    /// The socket's buffer takes the whole send, but the peer's does not, so the kernel goes on referring to the memory.
+    private func unreadSend(
+        of bytes: UnsafeMutableRawBufferPointer, on loop: TestLoop
+    ) throws -> (TestClient, SocketID) {
+        let (client, socket) = try loop.connect(receiveBuffer: 4096)
+        _ = coronet_set_socket_option(loop.ring.descriptor(of: socket), SOL_SOCKET, SO_SNDBUF, 200_000)
+        unsafe send(bytes, on: socket, of: loop)
+        try #require(loop.run { $0.ring.gatheredSends[socket.slot]?.lastResult != nil })
+        return (client, socket)
+    }
+
+    @Test(arguments: [10_000, 1 << 20], [100, 20 << 10, 20 << 10 + 1, 100_000, 700_000])
+    func theOwnerMayOverwriteItsMemoryOnceTheSendHasEnded(piece: Int, count: Int) throws {
+        let loop = try makeLoop()
         loop.ring.sendPieceBytes = piece
-        let (client, socket) = try loop.connect()
-        let bytes = unsafe UnsafeRawBufferPointer(borrowedBytes(Self.size))
-        for round in 0..<3 {
-            let isAccepted = unsafe buffers.offer(bytes, isUnchanged: round > 0)
-            let got = unsafe loop.transfer(bytes, on: socket, to: client)
-            #expect(isAccepted && got == (unsafe Array(bytes)))
-            try #require(loop.run { _ in unsafe !buffers.isInUse(bytes.baseAddress) })
+        let (client, socket) = try loop.connect(receiveBuffer: 16384)
+        let bytes = unsafe borrowedBytes(count)
+        defer { unsafe bytes.deallocate() }
+        let expected = unsafe Array(bytes)
+        unsafe send(bytes, on: socket, of: loop)
+        var got: [UInt8] = []
+        while got.count < count {
+            loop.turn(millis: 0)
+            if loop.saw(.sent, socket) { unsafe bytes.initializeMemory(as: UInt8.self, repeating: 0) }
+            got += client.receive(min(5000, count - got.count), waits: false)
         }
-        #expect(loop.ring.counters.zeroCopySends >= 3 && buffers.registeredBytes == Self.size)
-        for _ in 0..<2 { loop.ring.trim() }
-        #expect(buffers.registeredBytes == 0)
-        unsafe bytes.deallocate()
+        #expect(got == expected)
+        #expect(loop.run { $0.saw(.sent, socket) })
+        let (sends, isForgotten) = (loop.ring.counters.zeroCopySends, loop.ring.gatheredSends.isEmpty)
+        #expect((sends > 0) == (count > IORing.copiedEndBytes) && isForgotten)
     }
 
-    @Test func newMemoryAtAnOldAddressIsRegisteredAgain() throws {
-        let (loop, buffers) = try makeLoop()
-        let (client, socket) = try loop.connect()
-        var address: UnsafeRawPointer?
-        for byte: UInt8 in 1...3 {
-            let pages = unsafe mapPages(of: byte, at: address)
-            unsafe address = pages.baseAddress
-            let isAccepted = unsafe buffers.offer(pages, isUnchanged: false)
-            let got = unsafe loop.transfer(pages, on: socket, to: client)
-            #expect(isAccepted && got == [UInt8](repeating: byte, count: Self.size))
-            try #require(loop.run { _ in unsafe !buffers.isInUse(pages.baseAddress) })
-        }
+    @Test func aCloseFreesTheMemoryThatAPeerNeverAcknowledges() throws {
+        let (loop, bytes) = (try makeLoop(), unsafe borrowedBytes(100_000))
+        defer { unsafe bytes.deallocate() }
+        let (client, socket) = try unsafe unreadSend(of: bytes, on: loop)
+        loop.ring.close(socket)
+        #expect(loop.run { $0.saw(.closed, socket) })
+        let isForgotten = loop.ring.gatheredSends.isEmpty
+        #expect(isForgotten && !loop.saw(.sent, socket))
+        client.reset()
     }
 
-    @Test func aBufferOutlivesItsSocketAndKeepsItsPartOfTheBudget() throws {
-        let (loop, buffers) = try makeLoop(bytesMax: Self.size)
+    @Test func aPeerThatResetsEndsTheWait() throws {
+        let (loop, bytes) = (try makeLoop(), unsafe borrowedBytes(100_000))
+        defer { unsafe bytes.deallocate() }
+        let (client, socket) = try unsafe unreadSend(of: bytes, on: loop)
+        client.reset()
+        #expect(loop.run { $0.saw(.sent, socket) })
+    }
+
+    @Test func aCloseEndsASendThatWaitsForRoom() throws {
+        let (loop, bytes) = (try makeLoop(), unsafe borrowedBytes(700_000))
+        defer { unsafe bytes.deallocate() }
         let (client, socket) = try loop.connect(receiveBuffer: 4096)
         _ = coronet_set_socket_option(loop.ring.descriptor(of: socket), SOL_SOCKET, SO_SNDBUF, 8192)
-        let (first, second) = unsafe (mapPages(of: 1), mapPages(of: 2))
-        try #require(unsafe buffers.offer(first, isUnchanged: false))
-        unsafe loop.ring.send(socket, first, isAwaited: true)
+        unsafe send(bytes, on: socket, of: loop)
         loop.turn(millis: 0)
         loop.ring.close(socket)
         #expect(loop.run { $0.saw(.closed, socket) })
-        for _ in 0..<2 { loop.ring.trim() }
-        #expect(unsafe buffers.isInUse(first.baseAddress))
-        #expect(unsafe !buffers.offer(second, isUnchanged: false))
-
         client.reset()
-        #expect(loop.run { _ in unsafe !buffers.isInUse(first.baseAddress) })
-        #expect(unsafe buffers.offer(second, isUnchanged: false))
-        #expect(buffers.registeredBytes == Self.size)
     }
 
     @Test func aUnixSocketFallsBackToCopying() throws {
-        let (loop, buffers) = try makeLoop()
+        let (loop, bytes) = (try makeLoop(), unsafe borrowedBytes(30_000))
+        defer { unsafe bytes.deallocate() }
         var pair: [Int32] = [-1, -1]
         try #require(unsafe socketpair(AF_UNIX, Int32(SOCK_STREAM.rawValue), 0, &pair) == 0)
         defer { _ = close(pair[1]) }
         let socket = loop.ring.adopt(pair[0])
-        let pages = unsafe mapPages(of: 7)
-        try #require(unsafe buffers.offer(pages, isUnchanged: false))
-        unsafe loop.ring.send(socket, UnsafeRawBufferPointer(rebasing: pages[..<1000]), isAwaited: true)
-        #expect(loop.run { unsafe $0.saw(.sent, socket) && !buffers.isInUse(pages.baseAddress) })
-        var got = [UInt8](repeating: 0, count: 1000)
-        let count = unsafe recv(pair[1], &got, 1000, Int32(MSG_DONTWAIT))
-        #expect(count == 1000 && got.allSatisfy { $0 == 7 })
+        unsafe send(bytes, on: socket, of: loop)
+        #expect(loop.run { $0.saw(.sent, socket) })
+        var got = [UInt8](repeating: 0, count: 30_000)
+        let count = unsafe recv(pair[1], &got, 30_000, Int32(MSG_DONTWAIT))
+        #expect(unsafe count == 30_000 && got.elementsEqual(bytes))
     }
 }

@@ -101,11 +101,11 @@ final class FileWorkers: @unchecked Sendable {
 
 extension Submission {
     /// Makes the blocking system call that the entry stands for. Unsafe: buffers and paths are lent until the completion.
-    fileprivate func performFileOperation() -> Int32 {
+    func performFileOperation() -> Int32 {
         switch opcode {
         case IORING_OP_READ.rawValue:
             completionResult(unsafe pread(descriptor, memory, length, off_t(offset)))
-        case IORING_OP_WRITE.rawValue:
+        case IORING_OP_WRITE.rawValue, IORING_OP_WRITE_FIXED.rawValue:
             completionResult(unsafe coronet_pwrite(descriptor, memory, length, offset, callFlags))
         case IORING_OP_FSYNC.rawValue:
             completionResult(callFlags == IORING_FSYNC_DATASYNC ? fdatasync(descriptor) : fsync(descriptor))

@@ -28,6 +28,7 @@ extension IORing {
     /// Closes the sending side; see the protocol.
     public mutating func endSending(_ socket: SocketID) {
         requireOpen(socket)
+        sendLastAlert(on: socket)
         // It fails only on a broken connection, which the receive reports.
         _ = Glibc.shutdown(sockets[socket.slot].descriptor, Int32(SHUT_WR))
     }
@@ -46,9 +47,7 @@ extension IORing {
         sockets[slot].flags.insert(.closing)
         cancelReceive(slot)
         // A silent send ends by itself within the next enter.
-        if sockets[slot].flags.intersection([.sending, .silent]) == .sending {
-            queueCancel(.cancelSend, of: .send, slot)
-        }
+        if sockets[slot].flags.intersection([.sending, .silent]) == .sending { cancelSend(slot) }
         if sockets[slot].flags.contains(.connecting) { queueCancel(.cancelConnect, of: .connect, slot) }
         closeIfIdle(slot)
     }
@@ -79,14 +78,19 @@ extension IORing {
         events.append(Event(.closed, SocketID(slot: slot, generation: generation)))
     }
 
+    private mutating func cancelSend(_ slot: UInt32) {
+        if let send = gatheredSends[slot], send.lastResult != nil {
+            return dropUnacknowledgedBytes(of: send, on: slot)
+        }
+        queueCancel(.cancelSend, of: sockets[slot].flags.contains(.zeroCopy) ? .zeroCopySend : .send, slot)
+    }
+
     /// Queues the cancellation of a socket's receive or send.
     ///
     /// By the operation's own name: by descriptor the kernel would walk all that the ring has in flight.
     mutating func queueCancel(_ cancellation: Operation, of operation: Operation, _ slot: UInt32) {
         let generation = sockets[slot].generation
-        let isZeroCopy = operation == .send && sockets[slot].flags.contains(.zeroCopy)
-        let target =
-            isZeroCopy ? zeroCopyToken(slot) : Self.token(operation, slot: slot, generation: generation)
+        let target = Self.token(operation, slot: slot, generation: generation)
         let entry = unsafe nextSubmission()
         unsafe io_uring_prep_cancel64(entry, target, 0)
         unsafe entry.pointee.flags |= UInt8(coronet_submit_skip_success)
@@ -104,7 +108,7 @@ extension IORing {
             sockets[slot].flags.remove(.receiveCancelling)
             if flags.contains(.closing) || !flags.contains(.receiveWanted) { cancelReceive(slot) }
         }
-        if flags.isSuperset(of: [.sending, .closing]) { queueCancel(.cancelSend, of: .send, slot) }
+        if flags.isSuperset(of: [.sending, .closing]) { cancelSend(slot) }
         if flags.isSuperset(of: [.connecting, .closing]) { queueCancel(.cancelConnect, of: .connect, slot) }
     }
 

@@ -202,15 +202,9 @@ extension IORing {
     public mutating func registerFileBuffers(_ regions: [UnsafeRawBufferPointer]) -> Int32 {
         // Worker threads write from any memory alike.
         guard epoll == nil else { return 0 }
-        if zeroCopy == nil {
-            var ring = unsafe queues.ring
-            let result = unsafe io_uring_register_buffers_sparse(&ring, UInt32(regions.count))
-            guard result >= 0 else { return -result }
-        } else {
-            // The table exists, and is shared with zero-copy sends.
-            guard unsafe files.registered.isEmpty else { return EBUSY }
-            guard unsafe regions.count <= ZeroCopyBuffers.firstIndex else { return EINVAL }
-        }
+        var ring = unsafe queues.ring
+        let result = unsafe io_uring_register_buffers_sparse(&ring, UInt32(regions.count))
+        guard result >= 0 else { return -result }
         unsafe files.register(regions)
         let failure = unsafe regions.isEmpty ? 0 : map(region: 0)
         if failure != 0 { unregisterFileBuffers() }
@@ -237,12 +231,7 @@ extension IORing {
     public mutating func unregisterFileBuffers() {
         guard unsafe !files.registered.isEmpty else { return }
         var ring = unsafe queues.ring
-        if zeroCopy == nil {
-            _ = unsafe io_uring_unregister_buffers(&ring)
-        } else {
-            let empty = unsafe [iovec](repeating: iovec(), count: files.registered.count)
-            _ = unsafe io_uring_register_buffers_update_tag(&ring, 0, empty, nil, UInt32(empty.count))
-        }
+        _ = unsafe io_uring_unregister_buffers(&ring)
         unsafe files.register([])
     }
 
@@ -267,8 +256,21 @@ extension IORing {
         if operation.kind == .write, !operation.isAligned, files.files[Int(operation.file)].isDirect {
             files.leaveDirect(Int(operation.file))
         }
-        let descriptor = files.files[Int(operation.file)].descriptor
         let entry = unsafe nextSubmission()
+        unsafe describe(operation, in: entry)
+        if operation.kind == .write, operation.registered >= 0 { counters.fixedWrites &+= 1 }
+        unsafe entry.pointee.user_data = Self.token(.file, slot: slot, generation: operation.generation)
+    }
+
+    /// Runs an operation in this call, and returns what its completion would say.
+    private func performNow(_ operation: FileOperation) -> Int32 {
+        var entry = io_uring_sqe()
+        unsafe describe(operation, in: &entry)
+        return unsafe Submission(&entry).performFileOperation()
+    }
+
+    private func describe(_ operation: FileOperation, in entry: UnsafeMutablePointer<io_uring_sqe>) {
+        let descriptor = files.files[Int(operation.file)].descriptor
         let count = UInt32(min(operation.remaining, filePieceBytes))
         let offset = UInt64(bitPattern: operation.offset)
         let path = unsafe operation.hasPath ? operation.memory?.assumingMemoryBound(to: CChar.self) : nil
@@ -308,12 +310,10 @@ extension IORing {
             unsafe io_uring_prep_unlinkat(entry, AT_FDCWD, path, 0)
         }
         if operation.kind == .write {
-            if operation.registered >= 0 { counters.fixedWrites &+= 1 }
             if operation.isDurable { unsafe entry.pointee.rw_flags = Int32(coronet_write_dsync) }
             let isPassing = operation.isPassing && !files.files[Int(operation.file)].isDirect
             if isPassing { unsafe entry.pointee.rw_flags = Int32(coronet_write_dontcache) }
         }
-        unsafe entry.pointee.user_data = Self.token(.file, slot: slot, generation: operation.generation)
     }
 
     /// A completion of a file operation: goes on with what was cut short, or reports.
@@ -324,13 +324,15 @@ extension IORing {
             return
         }
         let operation = files.operations[Int(slot)]
+        // Nothing here cancels one: the kernel could not start a worker, as at the limit on processes. Blocking the core is better
+        // than not writing the data.
+        let result = result == -ECANCELED ? performNow(operation) : result
         if result == -EINTR || result == -EAGAIN, operation.kind != .close {
             return submitFileOperation(slot)
         }
         if result == -EINVAL, operation.kind == .cut {
             // A kernel that does not cut files through the ring.
-            let done = ftruncate(files.files[Int(operation.file)].descriptor, off_t(operation.offset))
-            return finish(files.remove(slot), done == 0 ? 0 : -errno, &events)
+            return finish(files.remove(slot), performNow(operation), &events)
         }
         if operation.isPassing, result == -EOPNOTSUPP || result == -EINVAL {
             files.canPass = false
@@ -382,8 +384,6 @@ extension IORing {
         case .writeback, .uncache: break
         case .cut: events.append(Event(.fileCut, file, tag: 0, outcome: min(result, 0)))
         case .close:
-            // Linux releases the descriptor whatever close reports, except when the operation never ran.
-            if result == -ECANCELED { _ = Glibc.close(files.files[slot].descriptor) }
             files.removeFile(operation.file)
             events.append(Event(.fileClosed, file, tag: 0, outcome: min(result, 0)))
             return

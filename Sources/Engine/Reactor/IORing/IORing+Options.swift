@@ -18,12 +18,10 @@ extension IORing {
             if isOffered, version >= (6, 16) { buffers.trackOrder() }
             features.note("receive bundles", isActive: buffers.tracksOrder)
         }
-        if options.zeroCopyBytesMax > 0 {
-            if isIOUring {
-                zeroCopy = unsafe ZeroCopyBuffers(
-                    queues.ring, bytesMax: options.zeroCopyBytesMax, reportsCopies: version >= (6, 2))
-            }
-            features.note("zero-copy sends", isActive: zeroCopy != nil)
+        if options.zeroCopyBytesMin > 0 {
+            if isIOUring { zeroCopyBytesMin = options.zeroCopyBytesMin }
+            features.reportsCopies = version >= (6, 2)
+            features.note("zero-copy sends", isActive: isIOUring)
         }
         if options.busyPollMicros > 0 {
             features.note("busy polling", isActive: isIOUring && registerNAPI(options))

@@ -47,7 +47,6 @@ extension IORing {
     /// Gives memory back that has not been needed since the last call.
     public mutating func trim() {
         buffers.trim()
-        zeroCopy?.trim()
     }
 
     /// Queues the receive.

@@ -25,7 +25,6 @@ extension IORing {
         sockets[socket.slot].flags.insert(.sending)
         registerIfBusy(socket.slot)
         if isAwaited || bytes.count > Self.silentBytesMax || !features.silentSends {
-            if zeroCopy != nil { unsafe takeZeroCopyOffer(socket.slot, bytes) }
             queueSend(socket.slot)
         } else {
             queueSilentSend(socket.slot)
@@ -49,7 +48,6 @@ extension IORing {
 
     private mutating func queueSend(_ slot: UInt32) {
         let count = min(sockets[slot].unsentCount, sendPieceBytes)
-        if sockets[slot].flags.contains(.zeroCopy) { return queueZeroCopySend(slot, count: count) }
         if sockets[slot].flags.contains(.gathered) { return queueGatheredSend(slot, count: count) }
         let entry = unsafe nextSubmission()
         // NOSIGNAL: a peer that has gone is an error value, not SIGPIPE. WAITALL: the kernel itself continues a
@@ -96,14 +94,20 @@ extension IORing {
             counters.staleCompletions &+= 1
             return
         }
-        defer { if sockets[slot].flags.contains(.gathered) { forgetPartsIfSent(slot) } }
+        if sockets[slot].flags.contains(.gathered) { return gatheredSendEnded(slot, result, &events) }
+        advanceSend(slot, result, &events)
+    }
+
+    /// Ends the socket's send with this result, or queues what is left of it.
+    @inline(__always)
+    mutating func advanceSend(_ slot: UInt32, _ result: Int32, _ events: inout EventBatch) {
         sockets[slot].flags.remove(.silent)
         if sockets[slot].flags.contains(.closing) {
             sockets[slot].flags.remove(.sending)
             closeIfIdle(slot)
             return
         }
-        let socket = SocketID(slot: slot, generation: generation)
+        let socket = SocketID(slot: slot, generation: sockets[slot].generation)
         if result > 0 && Int(result) == sockets[slot].unsentCount {
             sockets[slot].flags.remove(.sending)
             events.append(Event(.sent, socket))

@@ -13,10 +13,16 @@ import Glibc
     /// The first part that is not sent whole, and the bytes of those before it.
     private var first = 0
     private var firstOffset = 0
+    var isZeroCopy: Bool
+    /// Zero-copy submissions whose bytes the kernel still holds.
+    var notificationsOwed = 0
+    /// The result that ends the send, while it waits for those.
+    var lastResult: Int32?
 
-    init(_ parts: [UnsafeRawBufferPointer]) {
+    init(_ parts: [UnsafeRawBufferPointer], zeroCopyBytesMin: Int) {
         unsafe self.parts = parts
         byteCount = unsafe parts.reduce(0) { $0 + $1.count }
+        isZeroCopy = byteCount >= zeroCopyBytesMin
     }
 
     deinit {
@@ -50,7 +56,7 @@ extension IORing {
     /// Sends all of `parts`; short sends are continued inside.
     public mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer]) {
         requireOpen(socket)
-        let send = unsafe GatheredSend(parts)
+        let send = unsafe GatheredSend(parts, zeroCopyBytesMin: zeroCopyBytesMin)
         precondition(!sockets[socket.slot].flags.contains(.secure), "an encrypted socket sends one piece")
         precondition(!sockets[socket.slot].flags.contains(.sending), "one send in flight per socket")
         precondition(send.byteCount > 0, "a send of nothing would look like a failure")
@@ -65,8 +71,9 @@ extension IORing {
     /// Queues the next `count` bytes of the socket's send.
     @inline(never)
     mutating func queueGatheredSend(_ index: UInt32, count: Int) {
-        guard let send = gatheredSends[index] else {
-            preconditionFailure("a gathered send has lost its parts")
+        let send = gatheredSend(on: index)
+        if send.isZeroCopy, sockets[index].unsentCount > Self.copiedEndBytes {
+            return queueZeroCopySend(send, on: index, count: count)
         }
         let entry = unsafe nextSubmission()
         unsafe io_uring_prep_sendmsg(
@@ -77,9 +84,25 @@ extension IORing {
         unsafe entry.pointee.user_data = Self.token(.send, slot: index, generation: sockets[index].generation)
     }
 
-    /// Call after each completion of a gathered send.
+    func gatheredSend(on index: UInt32) -> GatheredSend {
+        guard let send = gatheredSends[index] else {
+            preconditionFailure("a gathered send has lost its parts")
+        }
+        return send
+    }
+
+    /// A result of a gathered send.
     @inline(never)
-    mutating func forgetPartsIfSent(_ index: UInt32) {
+    mutating func gatheredSendEnded(_ index: UInt32, _ result: Int32, _ events: inout EventBatch) {
+        let send = gatheredSend(on: index)
+        if send.notificationsOwed > 0 {
+            let isBroken =
+                sockets[index].flags.contains(.closing)
+                || result <= 0 && result != -EINTR && result != -EAGAIN
+            if isBroken { dropUnacknowledgedBytes(of: send, on: index) }
+            if isBroken || Int(result) == sockets[index].unsentCount { return send.lastResult = result }
+        }
+        advanceSend(index, result, &events)
         guard !sockets[index].flags.contains(.sending) else { return }
         sockets[index].flags.remove(.gathered)
         gatheredSends[index] = nil

@@ -56,13 +56,10 @@ extension IORing {
     mutating func enter(submitting queued: UInt32, waitUntil deadline: Instant?) {
         var wait = features.minimumWaits ? coalescing.completions : 1
         var timeout: Int64 = -1
-        var flags = queues.enterFlags
         if deadline == .past {
             (wait, timeout) = (0, 0)
-        } else if let deadline, features.absoluteTimeouts {
-            timeout = Int64(clamping: deadline.nanoseconds)
-            flags |= UInt32(coronet_enter_abs_timer)
         } else if let deadline {
+            // Not as a point in time, which the kernel would read on the host's clock, also in a time namespace.
             timeout = Int64(clamping: deadline.nanoseconds(since: now()))
         } else if wait > 1 {
             // A wait without an end would end with the minimum, even without news.
@@ -73,7 +70,8 @@ extension IORing {
         if case .epoll = features.backend, let epoll { return epoll.enter(timeoutNanos: timeout) }
         if wait > 1 { counters.coalescedWaits &+= 1 }
         let result = coronet_enter_and_wait(
-            queues.enterDescriptor, queued, wait, wait > 1 ? coalescing.micros : 0, flags, timeout)
+            queues.enterDescriptor, queued, wait, wait > 1 ? coalescing.micros : 0, queues.enterFlags, timeout
+        )
         if result < 0 { considerEnterError(-result) }
     }
 
@@ -163,7 +161,7 @@ extension IORing {
         switch Operation(rawValue: UInt8(truncatingIfNeeded: token &>> 56)) {
         case .receive: received(slot, generation, result, flags, &events)
         case .send: sendEnded(slot, generation, result, &events)
-        case .zeroCopySend: zeroCopySendEnded(Int(slot), result, flags, &events)
+        case .zeroCopySend: zeroCopySendEnded(slot, result, flags, &events)
         case .accept: accepted(Int(slot), generation, result, flags, &events)
         case .close: closeEnded(slot, generation, result, &events)
         case .connect: connectEnded(slot, generation, result, &events)

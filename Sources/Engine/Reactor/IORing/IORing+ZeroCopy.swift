@@ -1,56 +1,59 @@
 import CShims
 import Glibc
 
-// A zero-copy send has two completions: its result, and a notification once the kernel has let go of the memory. The notification
-// may come after the socket is closed, so `user_data` names the region of `ZeroCopyBuffers` instead of the socket.
+// A zero-copy submission has two completions: its result, and a notification once the peer has acknowledged the bytes and the kernel
+// has let go of them. The send ends only after its last notification, so its owner sees an ordinary send.
 extension IORing {
-    /// Makes the send that is about to be queued a zero-copy one, if its buffer was offered.
-    @inline(never)
-    mutating func takeZeroCopyOffer(_ index: UInt32, _ bytes: UnsafeRawBufferPointer) {
-        guard let region = unsafe zeroCopy?.takeOffer(for: bytes) else { return }
-        sockets[index].flags.insert(.zeroCopy)
-        sockets[index].region = UInt16(region)
-    }
+    /// The end of a send is copied, in packets of its own. Two full ones make the peer acknowledge all that came before at once,
+    /// also with jumbo frames; otherwise the last notification could wait for a delayed acknowledgement.
+    static var copiedEndBytes: Int { 20 << 10 }
 
-    /// Queues the next `count` bytes of the socket's send.
-    @inline(never)
-    mutating func queueZeroCopySend(_ index: UInt32, count: Int) {
-        guard let zeroCopy else { preconditionFailure("a zero-copy send needs registered buffers") }
-        let region = Int(sockets[index].region)
-        zeroCopy.beginSend(from: region, on: SocketID(slot: index, generation: sockets[index].generation))
-        let entry = unsafe nextSubmission()
-        unsafe io_uring_prep_send_zc_fixed(
-            entry, sockets[index].descriptor, sockets[index].unsent, count,
-            Int32(MSG_NOSIGNAL) | Int32(MSG_WAITALL),
-            zeroCopy.reportsCopies ? UInt32(coronet_send_report_usage) : 0,
-            UInt32(ZeroCopyBuffers.firstIndex + region))
+    /// Queues at most `count` bytes of the socket's send, of which more than the copied end is left.
+    mutating func queueZeroCopySend(_ send: GatheredSend, on index: UInt32, count: Int) {
+        let (unsent, entry) = (sockets[index].unsentCount, unsafe nextSubmission())
+        let isLast = count >= unsent - Self.copiedEndBytes
+        unsafe io_uring_prep_sendmsg_zc(
+            entry, sockets[index].descriptor,
+            send.message(unsentCount: unsent, atMost: min(count, unsent - Self.copiedEndBytes)),
+            UInt32(MSG_NOSIGNAL) | UInt32(MSG_WAITALL) | (isLast ? UInt32(MSG_EOR) : 0))
+        if features.reportsCopies { unsafe entry.pointee.ioprio = UInt16(coronet_send_report_usage) }
         unsafe useRegisteredFile(index, in: entry)
-        unsafe entry.pointee.user_data = zeroCopyToken(index)
+        unsafe entry.pointee.user_data = Self.token(
+            .zeroCopySend, slot: index, generation: sockets[index].generation)
+        sockets[index].flags.insert(.zeroCopy)
     }
 
-    /// The `user_data` of the socket's zero-copy send.
-    func zeroCopyToken(_ index: UInt32) -> UInt64 {
-        Self.token(.zeroCopySend, slot: UInt32(sockets[index].region), generation: sockets[index].generation)
-    }
-
-    /// Handles the result or the notification of a zero-copy send.
+    /// Handles the result or the notification of a zero-copy submission.
     @inline(never)
     mutating func zeroCopySendEnded(
-        _ region: Int, _ result: Int32, _ flags: UInt32, _ events: inout EventBatch
+        _ index: UInt32, _ result: Int32, _ flags: UInt32, _ events: inout EventBatch
     ) {
-        guard let zeroCopy else { preconditionFailure("a zero-copy send needs registered buffers") }
+        let send = gatheredSend(on: index)
         guard flags & IORING_CQE_F_NOTIF == 0 else {
             // The sign bit is IORING_NOTIF_USAGE_ZC_COPIED.
             if result < 0 { counters.zeroCopySendsCopied &+= 1 }
-            return zeroCopy.settle(region, count: 1)
+            send.notificationsOwed -= 1
+            if send.notificationsOwed == 0, let last = send.lastResult.take() {
+                gatheredSendEnded(index, last, &events)
+            }
+            return
         }
-        zeroCopy.settle(region, count: flags & IORING_CQE_F_MORE != 0 ? 1 : 2)
-        let socket = zeroCopy.regions[region].socket
+        sockets[index].flags.remove(.zeroCopy)
+        if flags & IORING_CQE_F_MORE != 0 { send.notificationsOwed += 1 }
         if result > 0 { counters.zeroCopySends &+= 1 }
-        // Nothing was sent, and an ordinary send may work: the socket is not TCP, or a memory limit is reached.
-        let isRefused = [EOPNOTSUPP, ENOMEM, ENOBUFS, EINVAL, EFAULT].contains(-result)
-        if isRefused { sockets[socket.slot].flags.remove(.zeroCopy) }
-        sendEnded(socket.slot, socket.generation, isRefused ? -EAGAIN : result, &events)
-        if !sockets[socket.slot].flags.contains(.sending) { sockets[socket.slot].flags.remove(.zeroCopy) }
+        // Nothing was sent, and a copy may work: the socket is not TCP, or a limit on memory is reached.
+        let isRefused = [EOPNOTSUPP, ENOMEM, ENOBUFS].contains(-result)
+        if isRefused { send.isZeroCopy = false }
+        gatheredSendEnded(index, isRefused ? -EAGAIN : result, &events)
+    }
+
+    /// Resets the connection if the kernel still holds memory of its send, which a close alone would keep for as long as the
+    /// peer likes. That drops the unacknowledged bytes, and their notifications follow.
+    func dropUnacknowledgedBytes(of send: GatheredSend, on index: UInt32) {
+        guard send.notificationsOwed > 0 else { return }
+        var nowhere = sockaddr()
+        nowhere.sa_family = sa_family_t(AF_UNSPEC)
+        // Cannot fail on a TCP socket, and no other has sent without a copy.
+        _ = unsafe Glibc.connect(sockets[index].descriptor, &nowhere, socklen_t(MemoryLayout<sockaddr>.size))
     }
 }

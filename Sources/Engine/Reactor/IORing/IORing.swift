@@ -24,7 +24,6 @@ public struct IORing: RingDriver, ~Copyable {
         case wake, wakeFailed
         /// An operation on a file; `slot` is its place in the table of operations.
         case file
-        /// `slot` is a region of `ZeroCopyBuffers`.
         case zeroCopySend
         /// Its result is read where it is submitted.
         case directReceive
@@ -44,8 +43,8 @@ public struct IORing: RingDriver, ~Copyable {
     var files = FileTable()
     /// Nil until a listener or a connection is encrypted.
     var secure: SecureSockets?
-    /// Nil unless zero-copy sends are enabled.
-    package internal(set) var zeroCopy: ZeroCopyBuffers?
+    /// A gathered send of so many bytes is not copied.
+    var zeroCopyBytesMin = Int.max
     /// Entries in the kernel's table of registered descriptors; 0 without one.
     var fileTableSize: UInt32 = 0
     /// Slots whose sends report only failures, submitted or about to be, until they have been seen to be through.
@@ -171,7 +170,7 @@ public struct RingCounters: Sendable {
     package var bundledBuffers: UInt64 = 0
     /// Bytes that were received straight into their owner's memory.
     package var directBytes: UInt64 = 0
-    /// Sends from registered buffers.
+    /// Submissions that asked the kernel not to copy.
     package var zeroCopySends: UInt64 = 0
     /// Those that the kernel copied anyway, as it does on loopback.
     package var zeroCopySendsCopied: UInt64 = 0

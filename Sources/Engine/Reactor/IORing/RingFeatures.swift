@@ -55,14 +55,15 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
     public internal(set) var noIOWait = false
     /// Writes may come from memory that the kernel has mapped once.
     public internal(set) var registeredBuffers = false
-    /// A wait may end at a point in time: no reading of the clock to find out how far off it is.
-    public internal(set) var absoluteTimeouts = false
 
     /// A wait for several completions may end with fewer after a while; see `Coalescing`.
     public internal(set) var minimumWaits = false
 
     /// A send may report nothing but its failure; see `IORing+Send`.
     public internal(set) var silentSends = true
+
+    /// The notification of a zero-copy send says whether the kernel copied after all.
+    var reportsCopies = false
 
     /// The options that were asked for, and whether each is active.
     private var options: [(name: String, present: Bool)] = []
@@ -92,7 +93,7 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
 
     /// Those that kernels newer than the oldest we run on have added: good to have, nothing to repair.
     public static let optionalNames: Set = [
-        "no index array", "no iowait", "absolute timeouts", "minimum waits", "silent sends",
+        "no index array", "no iowait", "minimum waits", "silent sends",
     ]
 
     /// The features that are there, in words.
@@ -103,7 +104,7 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
         if backend == .epoll { return [("file I/O on worker threads", true)] + options }
         return RingSetup.peelOrder.reversed().map { (name: $0.name, present: setup.contains($0.0)) } + [
             ("registered ring", registeredRing), ("no iowait", noIOWait),
-            ("absolute timeouts", absoluteTimeouts), ("minimum waits", minimumWaits),
+            ("minimum waits", minimumWaits),
             ("registered buffers", registeredBuffers),
             ("silent sends", silentSends),
             // Without these a ring is refused, so a ring that is there has them.

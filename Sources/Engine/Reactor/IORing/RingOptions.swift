@@ -4,8 +4,8 @@ package struct RingOptions: Sendable {
     package var registeredFiles = false
     /// One receive may fill several buffers.
     package var receiveBundles = false
-    /// Memory that may be registered for zero-copy sends; 0: no zero-copy sends.
-    package var zeroCopyBytesMax = 0
+    /// A send of several parts with so many bytes is not copied; 0: all are.
+    package var zeroCopyBytesMin = 0
     /// How long a wait polls the NIC queues of the ring's sockets before it sleeps; 0: no polling.
     package var busyPollMicros: UInt32 = 0
     /// The kernel leaves a polled queue to the ring and keeps its interrupt masked, if the NIC defers interrupts.

@@ -119,19 +119,10 @@ struct RingQueues {
         features.minimumWaits = parameters.features & UInt32(coronet_feature_min_wait) != 0
         features.sharesLockedMemory = machine.limitsRingMemory
         features.registeredBuffers = unsafe mayRegisterMemory(&ring)
-        features.absoluteTimeouts = try unsafe mayWaitUntil(ring, flags, machine)
+        // A filter of system calls may allow a ring to be made, but not to be entered.
+        let entered = coronet_enter_and_wait(unsafe UInt32(ring.enter_ring_fd), 0, 0, 0, flags, 0)
+        if [-EPERM, -EACCES, -ENOSYS].contains(entered) { throw RingError.setupFailed(-entered, machine) }
         return unsafe (RingQueues(ring, parameters, enterFlags: flags), features)
-    }
-
-    /// Waits for a point in time that has passed. There is no feature to ask for. Also the first time that the ring is entered:
-    /// throws if that is forbidden.
-    private static func mayWaitUntil(
-        _ ring: io_uring, _ flags: UInt32, _ machine: MachineFacts
-    ) throws(RingError) -> Bool {
-        let result = coronet_enter_and_wait(
-            unsafe UInt32(ring.enter_ring_fd), 0, 1, 0, flags | UInt32(coronet_enter_abs_timer), 1)
-        if [-EPERM, -EACCES, -ENOSYS].contains(result) { throw RingError.setupFailed(-result, machine) }
-        return result == -ETIME
     }
 
     /// Registers a page and gives it up again. More may still be too much for the limit of locked memory.

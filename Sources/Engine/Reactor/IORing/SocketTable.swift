@@ -1,7 +1,7 @@
 /// What a ring knows about one socket: 40 bytes in a dense array, found by slot.
 ///
-///      0           8          16   20       24      28      32      34       36          40
-///      | unsent    | its size | fd | gen/24 | next  | prev  | flags | region | counts    |
+///      0           8          16   20       24      28      32      34          40
+///      | unsent    | its size | fd | gen/24 | next  | prev  | flags | counts    |
 ///
 /// `next` and `previous` link the sockets that wait for a receive buffer.
 @safe
@@ -32,7 +32,7 @@ struct SocketEntry {
         static let secure = Flags(rawValue: 1 << 10)
         /// It is in the ring's table of registered descriptors.
         static let registered = Flags(rawValue: 1 << 11)
-        /// The send in flight reads from `region` without copying.
+        /// The kernel holds a zero-copy submission of the send in flight.
         static let zeroCopy = Flags(rawValue: 1 << 12)
         /// The send in flight is in `gatheredSends`.
         static let gathered = Flags(rawValue: 1 << 13)
@@ -49,8 +49,6 @@ struct SocketEntry {
     var next: UInt32
     var previous: UInt32
     var flags: Flags
-    /// A region of `ZeroCopyBuffers`.
-    var region: UInt16 = 0
     /// Sends before it was registered.
     var sendCount: UInt8 = 0
     /// So many of the next receives are single-shot.

@@ -208,19 +208,20 @@ extension IORing {
 
     // MARK: Closing
 
-    /// The last alert is sent only if the kernel takes it at once: a close never waits for the peer.
     @inline(never)
     mutating func closeSecurely(_ id: SocketID) {
-        guard let secure, let socket = secure[id] else { return closeRaw(id) }
-        if !socket.isOnWorker, !socket.isSending {
-            if socket.stage == .open { socket.channel.shutDown() }
-            let alert = unsafe socket.channel.takeOutput()
-            if unsafe !alert.isEmpty {
-                let flags = Int32(MSG_DONTWAIT) | Int32(MSG_NOSIGNAL)
-                _ = unsafe Glibc.send(descriptor(of: id), alert.baseAddress, alert.count, flags)
-            }
-        }
-        secure.move(socket, to: .closing)
+        sendLastAlert(on: id)
+        if let secure, let socket = secure[id] { secure.move(socket, to: .closing) }
         closeRaw(id)
+    }
+
+    /// Tells the peer of an encrypted socket that nothing follows, if the kernel takes that at once: it never waits for the peer.
+    func sendLastAlert(on id: SocketID) {
+        guard let socket = secure?[id], !socket.isOnWorker, !socket.isSending else { return }
+        if socket.stage == .open { socket.channel.shutDown() }
+        let alert = unsafe socket.channel.takeOutput()
+        guard unsafe !alert.isEmpty else { return }
+        _ = unsafe Glibc.send(
+            descriptor(of: id), alert.baseAddress, alert.count, Int32(MSG_DONTWAIT) | Int32(MSG_NOSIGNAL))
     }
 }

@@ -67,6 +67,11 @@ extension Clients {
         swap(&buffer, &connections[index].reply.buffer)
     }
 
+    /// An empty buffer for a large reply. A new one has room to spare, so that it fits the next value of that size too.
+    mutating func lendBuffer(holding byteCount: Int) -> ByteBuffer {
+        bufferPool.lend(holding: byteCount) ?? ByteBuffer(capacity: byteCount + (4 << 10))
+    }
+
     /// The replies that it was lent for have come to nothing.
     mutating func takeBackBuffer(of index: ConnectionIndex, _ base: borrowing CoreBase) {
         guard connections[index].reply.buffer.capacity > 0 else { return }

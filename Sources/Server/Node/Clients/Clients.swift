@@ -28,9 +28,6 @@ package struct Clients: ~Copyable {
     /// Empty reply buffers, warm ones last.
     var bufferPool = BufferPool()
     var requestBuffers = RequestBuffers()
-    /// Replies of so many bytes are offered to `zeroCopy`, which is nil while that feature is off.
-    var zeroCopyBytesMin = Int.max
-    var zeroCopy: ZeroCopyReplies?
     var clientBudget = ClientBudget()
     package var heldReplies = HeldReplies()
     /// Ranges of the last request that took the parser's general path. Those of an inline request lie in its parser's canonical form.

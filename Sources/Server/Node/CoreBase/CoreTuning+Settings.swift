@@ -48,7 +48,8 @@ extension CoreTuning {
         noteworthyCycles = min(slowLogCycles, latencyCycles, milliCycles / 64)
         slowLogEntriesMax = Int(settings.slowLogEntriesMax)
         tracksLatency = settings.latencyTracking
-        coalesceMicros = settings.coalesceMicros
+        // A core that polls spends its spare time on answering at once.
+        coalesceMicros = settings.io.busyPollMicros > 0 ? 0 : settings.coalesceMicros
         slowTurnNanos = UInt64(settings.slowTurnMicros) * 1000
         migratesConnections = settings.io.migratesConnections && settings.io.steering == .no
         realtime = settings.realtime

@@ -1,4 +1,3 @@
-import Buffers
 import Configuration
 import Hooks
 import Keyspace
@@ -19,10 +18,6 @@ extension NodeHandle {
             state: CoreState(
                 id: id, node: context, shard: shard, tuning: CoreTuning(settings), controlPlane: controlPlane)
         )
-        if let buffers = core.ring.zeroCopy {
-            core.state.clients.zeroCopy = ZeroCopyReplies(buffers)
-            core.state.clients.zeroCopyBytesMin = max(settings.io.zeroCopyBytesMin, ByteBuffer.markableMin)
-        }
         core.state.snapshots.warmUp()
         core.state.openScriptClient(on: core.ring.reserveSocket())
         gate.report(id, .running(core.ring.wakeHandle, core.ring.features))
@@ -34,6 +29,5 @@ extension NodeHandle {
         core.state.awaitsStart = true
         core.state.beginStartIfPrepared()
         core.loop()
-        core.state.clients.abandonZeroCopyBuffers()
     }
 }

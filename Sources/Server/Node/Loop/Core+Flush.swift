@@ -78,11 +78,7 @@ extension Core where Ring: ~Copyable {
             return unsafe ring.send(state.clients.connections[index].socket, parts: parts)
         }
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
-        let isZeroCopy =
-            state.clients.connections[index].inFlight.count >= state.clients.zeroCopyBytesMin
-            && state.clients.offerZeroCopy(index, state.base)
-        let isAwaited =
-            isZeroCopy || copiesPins || state.base.isStopping || flags.contains(anyOf: .waitingForSend)
+        let isAwaited = copiesPins || state.base.isStopping || flags.contains(anyOf: .waitingForSend)
         unsafe ring.send(
             state.clients.connections[index].socket, state.clients.connections[index].inFlight.unsafeBytes,
             isAwaited: isAwaited

@@ -62,10 +62,7 @@ extension Core where Ring: ~Copyable {
         let tick = state.base.background.nextTick
         state.base.slice.timer.enter(.background)
         state.runBackground()
-        if state.base.background.nextTick != tick {
-            ring.trim()
-            state.clients.reclaimZeroCopyBuffers(state.base)
-        }
+        if state.base.background.nextTick != tick { ring.trim() }
         flush()
         if state.lending.isHolding { settleBorrowedShards() }
         if state.base.coreCount > 1 { state.base.panel.turnBeganAt.store(.max, ordering: .relaxed) }
@@ -112,8 +109,7 @@ extension CoreState {
         if base.tuning.realtime == .no { return }
         let isSaving = snapshots.isKernelBusy(at: base.instant)
         let hasChanged = priority.choose(
-            at: base.instant, isWanted: base.tuning.realtime == .yes || isSaving,
-            busyNanos: usedNanos &+ Affinity.waitedNanosOfThisThread)
+            at: base.instant, isWanted: base.tuning.realtime == .yes || isSaving, busyNanos: usedNanos)
         guard hasChanged else { return }
         guard priority.runsFirst else { return Affinity.shareProcessorOfThisThread() }
         let refusal = Affinity.runThisThreadFirst()

@@ -250,7 +250,6 @@ extension CoreState {
         if clients.connections[index].countedBytes > 0 { clients.publishClientBytes(base) }
         forgetTransaction(index)
         settleDependencies(index, isClosed: true)
-        clients.holdZeroCopyBuffer(index)
         endPins(index, isClosed: true)
         clients.connections[index] = Connection(socket: .none, id: 0, now: 0)
         own.memory.clientClosed()
@@ -326,7 +325,6 @@ extension CoreState {
     private mutating func recycleBuffer(_ index: ConnectionIndex) {
         clients.connections[index].takenKiB = 0
         if clients.connections[index].pins.sendingBytes > 0 { endPins(index, isClosed: false) }
-        if clients.connections[index].inFlight.isMarked, clients.holdZeroCopyBuffer(index) { return }
         var buffer = ByteBuffer()
         swap(&buffer, &clients.connections[index].inFlight)
         clients.bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)

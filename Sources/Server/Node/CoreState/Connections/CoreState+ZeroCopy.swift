@@ -100,7 +100,7 @@ extension CoreState {
                 .scriptClient, .replicationLink, .tracking, .hasWaitingReads, .awaitsReplicas, .dropsOutput,
                 .closing,
             ]) || flags.contains(.executing) && flags.contains(anyOf: .silenced)
-        return !copies && clients.connections[index].wait != .firstAttempt && clients.zeroCopy == nil
+        return !copies && clients.connections[index].wait != .firstAttempt
             && lending.borrower != .holding && (isSimple || !caching.stampedePrefixes.isOn)
     }
 

@@ -13,7 +13,7 @@ extension CoreState {
                 memoryOfCore: replication.configuredMaxMemory / base.coreCount)
             own.memory.scriptBytes = scripting.code.byteCount(withSources: base.id == .first)
         }
-        var sum = clients.connections.byteCount + (clients.zeroCopy?.heldBytes ?? 0)
+        var sum = clients.connections.byteCount
         let spare =
             clients.bufferPool.bytes + caching.byteCount(with: own.shard) + own.memory.scriptBytes
             + own.compression.dictionaryBytes
