@@ -50,6 +50,8 @@ def test_a_user_is_set_saved_and_deleted_everywhere(cluster, nodes):
 
 def test_what_is_refused_unsaved_or_different_is_reported(cluster, nodes, folder):
     assert "No node has made the change" in admin("user", "set", nodes[0], "app", "--", "on", "+nonsense", status=1)
+    refusal = admin("user", "set", nodes[0], "app", "--", "<it's secret", status=1)
+    assert "modifier '<...': " in refusal and "secret" not in refusal
     assert users_finding(nodes[0], folder)["state"] == "ok"
     nodes[1].run("ACL", "SETUSER", "app", ">old")
     finding = users_finding(nodes[0], folder)

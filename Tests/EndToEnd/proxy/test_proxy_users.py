@@ -71,6 +71,22 @@ def test_page_views_share_connections_which_end_when_idle(cluster):
         wait_for(lambda: not connections_by_user(node).keys() & {"app", "blog"}, seconds=60, every=0.5)
 
 
+def test_what_a_user_may_not_undo_is_not_left_to_the_next_client(cluster):
+    node = cluster.add()
+    cluster.form(primaries=1)
+    node.run(*APP, "-unwatch", "-unsubscribe")
+    with Proxy("--cluster", node) as proxy:
+        with proxy.log_in("app") as client:
+            assert client.ask("WATCH", "first") == b"OK"
+            client.ask("SUBSCRIBE", "news")
+            client.send(encode("UNSUBSCRIBE"))
+            client.read_to_close()
+        wait_for(lambda: node.run("PUBLISH", "news", 1) == 0)
+        node.run("SET", "first", 1)
+        with proxy.log_in("app") as client:
+            assert client.pipeline([("WATCH", "second"), ("MULTI",), ("INCR", "second"), ("EXEC",)])[3] == b"*1\r\n:1\r\n"
+
+
 def test_a_transaction_never_runs_without_its_multi(cluster):
     node = cluster.add()
     cluster.form(primaries=1)

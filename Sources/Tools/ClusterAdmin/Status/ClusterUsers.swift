@@ -45,7 +45,8 @@ package struct ClusterUsers {
         for (node, _) in members {
             do {
                 if case .error(let text) = try client.request(command, on: node) {
-                    throw AdminError("\(node): \(String(decoding: text, as: UTF8.self))")
+                    throw AdminError(
+                        "\(node): \(Self.hidingPassword(in: String(decoding: text, as: UTF8.self)))")
                 }
                 changed += 1
             } catch {
@@ -62,6 +63,14 @@ package struct ClusterUsers {
         guard changed > 0 else { return problems + ["No node has made the change."] }
         say("\(title) on \(counted(changed, "node")), and saved that on \(saved).")
         return problems
+    }
+
+    /// A node quotes the rule that it refuses, and gives its reason after the last quotation mark.
+    private static func hidingPassword(in error: String) -> String {
+        guard let first = error.firstIndex(of: "'"), let last = error.lastIndex(of: "'"),
+            let sign = error[first...].dropFirst().first, "<>#!".contains(sign)
+        else { return error }
+        return "\(error[...first])\(sign)...\(first == last ? "" : error[last...])"
     }
 
     private func save(on node: NodeAddress) throws {

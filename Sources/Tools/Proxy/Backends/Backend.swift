@@ -77,6 +77,8 @@ final class Backend: Connection {
     var skippedError: String?
     var lastProgress = Instant.past
     var lastSignOfLife = Instant.past
+    /// The node has refused a command, perhaps one that was to end a watch or a subscription.
+    var wasRefused = false
     /// The node has accepted `HELLO SHARED`.
     var isCoronet = false
     /// Links a `tracking` connection and its `invalidations` connection, until they are closed.

@@ -328,6 +328,7 @@ extension Router {
             return receiveInvalidation(reply, from: backend)
         }
         guard let request = backend.requests.first else { return close(backend, because: "unexpected reply") }
+        if let error, error.hasPrefix("NOPERM") { backend.wasRefused = true }
         if backend.skippedReplies < backend.leadingReplies(of: request) {
             backend.skippedReplies += 1
             backend.skippedError = backend.skippedError ?? error

@@ -37,7 +37,7 @@ extension Router {
     /// Takes a connection from its client. It is closed unless another client can use it.
     func giveBack(_ backend: Backend) {
         let login = backend.login
-        guard let owner = backend.owner, isClean(backend, of: owner), !login.isForgotten,
+        guard let owner = backend.owner, isClean(backend, of: owner), !backend.wasRefused, !login.isForgotten,
             login.spares.count < Self.sparesMax
         else { return close(backend, because: "its client no longer needs it") }
         owner.ownBackends.removeAll { $0 === backend }
