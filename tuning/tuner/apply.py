@@ -73,6 +73,8 @@ def _set(machine: Machine, journal: Journal, setting: Setting) -> bool:
     try:
         access.write(machine, setting.address, setting.wanted)
         taken = access.read(machine, setting.address)
+        if setting.knob.way == "ethtool" and taken == setting.current:
+            raise Refused(refusals.IGNORED)
     except Refused as error:
         if cause := refusals.cause(machine, setting.address, error):
             setting.state, setting.reason = SKIPPED, f"{error}; {cause}"

@@ -11,8 +11,12 @@ from .machine import Absent, Machine, Refused
 
 _FILE = f"{FOLDER}/refused.json"
 
+#: The complaint about a change that has succeeded without an effect.
+IGNORED = "the driver kept the old value"
+
 #: By ethtool's complaint.
 _CAUSES = {
+    IGNORED: "the NIC or the hypervisor probably lacks this feature",
     "not supported": "the driver does not let this be changed",
     "resource busy": "another feature, such as XDP or a traffic class, probably uses the queues",
     "cannot allocate memory": "the driver probably lacks memory for the buffers",

@@ -64,6 +64,13 @@ def test_apply_tries_again_and_revert_forgets(tmp_path):
     assert not (tmp_path / JOURNAL).parent.exists()
 
 
+def test_a_change_that_the_driver_ignores_is_skipped(machine):
+    """virtio_net in Linux 6.12 does that where the hypervisor lacks coalescing."""
+    machine.ethtool(stubborn={"Adaptive RX": "off"})
+    assert "skipped  eth0 coalescing adaptive-rx: off -> on" in machine.run("apply", "--only", "nic", "--keep-links")
+    machine.run("check", "--only", "nic", "--keep-links")
+
+
 def test_a_missing_permission_is_a_failure(tmp_path):
     host = host_with(tmp_path, "bnxt_en")
     host.nics[0].update(refuses={"rx": "netlink error: Operation not permitted"})
