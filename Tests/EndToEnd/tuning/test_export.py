@@ -4,6 +4,7 @@ import json
 import random
 import runpy
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -177,3 +178,13 @@ def test_paths_in_a_file_are_neither_opened_nor_run(tmp_path, file, tune, export
         is_watching = False
     assert status == 0 and "scaling_governor: in the file -> performance" in told
     assert {path for path in touched if not path.startswith(str(profile.FOLDER))} == {str(file)}
+
+
+@pytest.mark.parametrize(("name", "words", "lines"), [
+    ("qemu-virtio-6.12", "config --cpus 1,2,5,6 --mode polling", ["connection-steering cpu", "prefer-busy-poll yes"]),
+    ("qemu-virtio-6.12", "plan", ["eth0/queues/rx-3/rps_cpus: 0 -> ff", "irq/31/smp_affinity_list: 6-7 -> 5"]),
+])
+def test_plans_for_exports_of_real_hosts(tune, name, words, lines):
+    """For a report of a wrong plan, put its export into exports/ and add the lines that it should have."""
+    status, told = tune(*words.split(), "--from", Path(__file__).with_name("exports") / f"{name}.json")
+    assert status == 0 and [line for line in lines if f"{line}\n" not in told] == []
