@@ -154,7 +154,7 @@ let package = Package(
         .target(
             name: "CShims", path: "CShims", exclude: ["curl", "lua", "microhttpd", "openssl", "zstd"],
             linkerSettings: [
-                .linkedLibrary("uring"), .linkedLibrary("numa"), .linkedLibrary("lzf"),
+                .linkedLibrary("uring"), .linkedLibrary("lzf"),
                 .linkedLibrary("xxhash"),
             ]),
         .systemLibrary(name: "COpenSSL", path: "CShims/openssl", providers: [.apt(["libssl-dev"])]),

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE 1
 
 #include <errno.h>
+#include <linux/mempolicy.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdint.h>
@@ -20,13 +21,17 @@ int coronet_pin_this_thread(int cpu) {
     return pthread_setaffinity_np(pthread_self(), sizeof(set), &set);
 }
 
-int coronet_this_thread_may_use(int cpu) {
+int coronet_get_affinity(int thread, int *cpus) {
     cpu_set_t set;
-    CPU_ZERO(&set);
-    if (cpu < 0 || cpu >= CPU_SETSIZE) return 0;
-    if (pthread_getaffinity_np(pthread_self(), sizeof(set), &set) != 0) return 0;
-    return CPU_ISSET(cpu, &set) ? 1 : 0;
+    if (sched_getaffinity(thread, sizeof(set), &set) != 0) return -1;
+    const int count = CPU_COUNT(&set);
+    for (int cpu = 0, found = 0; found < count; cpu++) {
+        if (CPU_ISSET(cpu, &set)) cpus[found++] = cpu;
+    }
+    return count;
 }
+
+int coronet_thread_id(void) { return gettid(); }
 
 void coronet_name_this_thread(const char *name) {
     char kept[16] = {0};
@@ -54,17 +59,23 @@ int coronet_set_slice(unsigned long long nanos) {
 
 int coronet_cpu_limit(void) { return CPU_SETSIZE; }
 
-// Empty if it could not be read.
-static cpu_set_t cpus_at_start;
-
-__attribute__((constructor)) static void remember_cpus(void) {
-    if (sched_getaffinity(0, sizeof(cpus_at_start), &cpus_at_start) != 0) CPU_ZERO(&cpus_at_start);
+// A set of CPUs has the layout of the kernel's mask of NUMA nodes.
+static cpu_set_t node_mask(int node) {
+    cpu_set_t mask;
+    CPU_ZERO(&mask);
+    CPU_SET(node, &mask);
+    return mask;
 }
 
-void coronet_become_idle(void) {
-    if (CPU_COUNT(&cpus_at_start) > 0) sched_setaffinity(0, sizeof(cpus_at_start), &cpus_at_start);
-    struct sched_param priority = {0};
-    sched_setscheduler(0, SCHED_IDLE, &priority);
+int coronet_prefer_node(void *address, size_t count, int node, int moves) {
+    const cpu_set_t mask = node_mask(node);
+    const unsigned long flags = moves ? MPOL_MF_MOVE : 0;
+    return syscall(SYS_mbind, address, count, (long)MPOL_PREFERRED, &mask, sizeof(mask) * 8, flags) == 0 ? 0 : errno;
+}
+
+int coronet_prefer_node_for_this_thread(int node) {
+    const cpu_set_t mask = node_mask(node);
+    return syscall(SYS_set_mempolicy, (long)MPOL_PREFERRED, &mask, sizeof(mask) * 8) == 0 ? 0 : errno;
 }
 
 #if defined(__x86_64__)

@@ -4,7 +4,6 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-#include <numaif.h>
 #include <sys/mman.h>
 #if defined(__ARM_NEON)
 #include <arm_neon.h>
@@ -77,18 +76,12 @@ static inline __attribute__((always_inline)) int coronet_equal_without_call(cons
     return count == 0 || (x[0] == y[0] && x[count / 2] == y[count / 2] && x[count - 1] == y[count - 1]);
 }
 
-// Why: mbind takes the nodes as a mask of many words, which C has on its stack in one line. Asks for pages of one NUMA
-// node; a hint, so a refusal (no NUMA, a container's filter) is answered and ignored by the caller.
-static inline int coronet_prefer_node(void *address, size_t count, int node) {
-    unsigned long mask[16] = {0};
-    if (node < 0 || (size_t)node >= sizeof(mask) * 8) return -1;
-    mask[(size_t)node / (8 * sizeof(long))] |= 1UL << ((size_t)node % (8 * sizeof(long)));
-    return (int)mbind(address, count, MPOL_PREFERRED, mask, sizeof(mask) * 8, 0);
-}
-
-// Why: the affinity calls and SCHED_IDLE are GNU extensions, so this one is compiled in CShims.c. The calling thread
-// may run on any CPU that the process began with, when nothing else wants to.
-void coronet_become_idle(void);
+// Why: the C library has no wrappers for these calls, and libnuma sets a policy as soon as it is loaded, for which a service's filter
+// may end the process. Each asks for pages of one NUMA node while it has any, and answers 0 or an errno value.
+/// For a range of memory. With `moves`, also for the pages that it has already.
+int coronet_prefer_node(void *address, size_t count, int node, int moves);
+/// For all that the calling thread touches first.
+int coronet_prefer_node_for_this_thread(int node);
 
 // Why: a store that changes nothing, so that a page of zeros comes to stand behind the address; atomic, because the core
 // whose memory it is may write there meanwhile. Exchanging 0 for 0, since compilers make a load of adding nothing.

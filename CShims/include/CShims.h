@@ -1,7 +1,7 @@
 // The C the house stands on: what Swift cannot call by itself, and nothing more.
 //
 // Most shims are a static inline of a few lines; what needs GNU extensions or vector instructions is compiled in
-// CShims.c. Above each stands why it exists and when it may go. Everything else of liburing, libnuma and the C library is called from Swift
+// CShims.c. Above each stands why it exists and when it may go. Everything else of liburing and the C library is called from Swift
 // directly: this header only makes those names visible.
 #pragma once
 
@@ -13,7 +13,6 @@
 #include "ring.h"
 #include "cpu.h"
 #include "linux_calls.h"
-#include "numa_shims.h"
 #include "sockets.h"
 #include "cycles.h"
 #include "checksum.h"

@@ -8,8 +8,11 @@
 /// Pins the calling thread to one CPU. 0, or an errno value.
 int coronet_pin_this_thread(int cpu);
 
-/// Whether the calling thread may run on `cpu`.
-int coronet_this_thread_may_use(int cpu);
+/// Writes the CPUs that a thread may run on, 0 for the calling one, into room for `coronet_cpu_limit` of them. Their number, or -1.
+int coronet_get_affinity(int thread, int *cpus);
+
+/// The kernel's ID of the calling thread.
+int coronet_thread_id(void);
 
 /// Names the calling thread; 15 bytes are kept.
 void coronet_name_this_thread(const char *name);
@@ -18,7 +21,7 @@ void coronet_name_this_thread(const char *name);
 /// Asks the scheduler to give the calling thread its turns in pieces of so many nanoseconds. 0, or an errno value.
 int coronet_set_slice(unsigned long long nanos);
 
-/// One beyond the largest CPU number that `coronet_pin_this_thread` and `coronet_this_thread_may_use` know.
+/// One beyond the largest CPU number that `coronet_pin_this_thread` and `coronet_get_affinity` know.
 int coronet_cpu_limit(void);
 
 // Why: the instruction that tells an SMT sibling that this is a spin loop has no spelling in Swift.

@@ -14,14 +14,33 @@ public struct CPU: Hashable, Comparable, Sendable {
     public static func < (left: CPU, right: CPU) -> Bool { left.number < right.number }
 
     /// The NUMA node whose memory is near; 0 on machines without NUMA.
-    public var numaNode: Int { Int(coronet_numa_node_of_cpu(Int32(number))) }
+    public var numaNode: Int { Self.numaNodes[number] ?? 0 }
+
+    /// By the CPU's number.
+    static let numaNodes: [Int: Int] = {
+        var found = unsafe glob_t()
+        defer { unsafe globfree(&found) }
+        _ = unsafe glob("/sys/devices/system/cpu/cpu[0-9]*/node[0-9]*", 0, nil, &found)
+        var nodes: [Int: Int] = [:]
+        for index in unsafe 0..<Int(found.gl_pathc) {
+            guard let path = unsafe found.gl_pathv[index] else { continue }
+            let numbers = unsafe String(cString: path).split { !$0.isNumber }.compactMap { Int($0) }
+            nodes[numbers[0]] = numbers[1]
+        }
+        return nodes
+    }()
 }
 
 /// Which processors this process may use, binding a thread to one, and who runs there first.
 public enum Affinity {
     /// The processors in the calling thread's affinity mask (taskset, cgroup cpusets), in order.
-    public static func allowedCPUs() -> [CPU] {
-        (0..<coronet_cpu_limit()).filter { coronet_this_thread_may_use($0) != 0 }.map { CPU(number: Int($0)) }
+    public static func allowedCPUs() -> [CPU] { allowedCPUs(ofThread: 0) ?? [] }
+
+    /// The same for the thread with that ID; nil if it has ended.
+    package static func allowedCPUs(ofThread thread: Int32) -> [CPU]? {
+        var numbers = [Int32](repeating: 0, count: Int(coronet_cpu_limit()))
+        let count = unsafe coronet_get_affinity(thread, &numbers)
+        return count < 0 ? nil : numbers.prefix(Int(count)).map { CPU(number: Int($0)) }
     }
 
     /// The processors that a thread can be pinned to: the online ones of the cpuset. Isolated CPUs are among them, although no
@@ -49,6 +68,8 @@ public enum Affinity {
 
     /// Sets the affinity mask of the thread with that ID. Whether it worked.
     package static func allow(thread: Int32, on cpus: [CPU]) -> Bool {
+        // A filter of system calls may end the process even for a call that changes nothing.
+        if allowedCPUs(ofThread: thread) == cpus { return true }
         let numbers = cpus.map { Int32($0.number) }
         return unsafe coronet_set_affinity(thread, numbers, numbers.count) == 0
     }

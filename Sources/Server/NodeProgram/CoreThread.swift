@@ -11,10 +11,7 @@ import Service
 struct CoreThread: Sendable {
     let id: CoreID
     let cpu: CPU
-    /// The CPUs that a pinned core may move to, with its own. Empty if it stays on its own.
-    var nearCPUs: [CPU] = []
-    /// Where the kernel does what would hold up the core.
-    let workerCPUs: [CPU]
+    let placement: ThreadPlacement
     let node: NodeHandle
     let settings: Settings
     let sink: LogSink
@@ -25,28 +22,8 @@ struct CoreThread: Sendable {
 
     /// The body of the thread.
     func run() {
-        // First of all, so that the memory it touches is near.
-        let refusal = settings.cpuPinning ? Affinity.pinThisThread(to: cpu) : 0
-        guard refusal == 0 else {
-            return gate.report(id, .failed(CoreFailure.notBound(cpu, errno: refusal).description))
-        }
-        // It has begun on its own CPU, since the kernel does not spread threads over isolated ones.
-        if !nearCPUs.isEmpty, !Affinity.allowThisThread(on: nearCPUs) {
-            sink.logger(core: id.index).notice(
-                "this core stays on CPU \(cpu.number), since the system refuses it the others")
-        }
-        if settings.numa, settings.cpuPinning { ThreadMemory.prefer(nodeOf: cpu) }
-        if settings.realtime == .yes {
-            // Only to know that it may: it does so once it has been seen to rest.
-            let refusal = Affinity.runThisThreadFirst()
-            guard refusal == 0 else {
-                return gate.report(id, .failed(CoreFailure.notRealtime(errno: refusal).description))
-            }
-            Affinity.shareProcessorOfThisThread()
-        } else {
-            Affinity.shortenSliceOfThisThread()
-        }
         do {
+            try placement.placeCore(id.index)
             var ring = try makeRing()
             let shard = try makeShard()
             enableOptions(on: &ring)
@@ -71,7 +48,7 @@ struct CoreThread: Sendable {
             let failure = node.tls.secure(listener: listener.number, on: &ring)
             guard failure == 0 else { throw .noTLS(errno: failure) }
         }
-        let refusal = settings.cpuPinning ? ring.placeWorkers(on: workerCPUs) : 0
+        let refusal = settings.cpuPinning ? ring.placeWorkers(on: placement.workerCPUs) : 0
         if refusal != 0 {
             sink.logger(core: id.index).notice(
                 "cannot move io_uring's worker threads off CPU \(cpu.number): \(errorName(refusal))")
@@ -80,7 +57,8 @@ struct CoreThread: Sendable {
     }
 
     private func makeShard() throws(CoreFailure) -> Shard {
-        let memory = settings.shardConfiguration(seed: hashSeed, coreCount: node.coreCount, cpu: cpu)
+        var memory = settings.shardConfiguration(seed: hashSeed, coreCount: node.coreCount, cpu: cpu)
+        memory.placePageFeeder = { [placement, id] in placement.placePageFeeder(ofCore: id.index) }
         guard let shard = Shard(memory) else { throw CoreFailure.noAddressSpace(bytes: memory.arenaBytes) }
         return shard
     }

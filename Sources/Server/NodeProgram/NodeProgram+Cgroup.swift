@@ -29,7 +29,6 @@ extension NodeProgram {
         if settings.cpus.isEmpty, coreCount < allowed {
             // Otherwise every such container of a host would pin itself to the same first CPUs.
             if !store.wasGiven("cpu-pinning") { settings.cpuPinning = false }
-            if !settings.cpuPinning { settings.numa = false }
             let placement = settings.cpuPinning ? "" : ", without pinning"
             logger.notice(
                 "cgroup limits: using \(coreCount) of \(allowed) CPUs\(placement); set cpus to override")

@@ -25,8 +25,9 @@ extension NodeProgram {
             let sink = try LogSink(path: "", format: .plain, level: .nothing)
             let node = try NodeHandle(store, settings, coreCount: 1, sink: sink, corePorts: [], listeners: [])
             node.prepare(trial)
+            let placement = ThreadPlacement(coreCPUs: [cpu], coresMayMove: false, settings, sink.logger())
             let core = CoreThread(
-                id: .first, cpu: cpu, workerCPUs: [], node: node, settings: settings, sink: sink,
+                id: .first, cpu: cpu, placement: placement, node: node, settings: settings, sink: sink,
                 listeners: [],
                 hashSeed: (.random(in: 0 ... .max), .random(in: 0 ... .max)), gate: gate)
             let thread = try PinnedThread(name: "core-0") { core.run() }

@@ -23,9 +23,10 @@ package enum NodeProgram {
     /// can, or need not be.
     package static func obstacle(to store: SettingsStore) -> String? {
         let settings = Settings(store)
+        guard settings.cpuPinning, !settings.cpus.isEmpty else { return nil }
         let allowed = Affinity.pinnableCPUs()
         let missing = chosenCPUs(settings).filter { !allowed.contains($0) }.map(\.number)
-        guard settings.cpuPinning, !missing.isEmpty else { return nil }
+        guard !missing.isEmpty else { return nil }
         return store.complaint(
             about: "cpus",
             "this process may not run on \(CPUList.text(missing)), only on \(CPUList.text(allowed.map(\.number)))"
@@ -47,7 +48,9 @@ package enum NodeProgram {
         }
         guard let store = limitClients(store, coreCount: cpus.count, logger) else { return 1 }
         let settings = settingsInCgroup(store, coreCount: cpus.count, logger)
-        if settings.cpuPinning { keepOtherThreads(off: cpus, logger) }
+        let placement = ThreadPlacement(
+            coreCPUs: cpus, coresMayMove: letsCoresMove(store, settings), settings, logger)
+        placement.placeWorkers()
         let certificates: TLSContexts
         do {
             certificates = try TLSContexts(store)
@@ -75,7 +78,7 @@ package enum NodeProgram {
             return 1
         }
         node.tls.start(
-            certificates, cpus: workerCPUs(beside: cpus), logger: logger,
+            certificates, cpus: placement.workerCPUs, logger: logger,
             listenerCount: listeners.tlsListenerCount,
             descriptorCount: settings.descriptorsNeeded(coreCount: cpus.count)
                 + settings.reserveDescriptors(coreCount: cpus.count))
@@ -93,8 +96,7 @@ package enum NodeProgram {
             listeners.close()
             return 1
         }
-        let threads = Self.start(
-            node, settings, sink, listeners, cpus, gate, coresMayMove: letsCoresMove(store, settings))
+        let threads = Self.start(node, settings, sink, listeners, cpus, gate, placement)
         if let failure = gate.open() {
             logger.critical("\(failure)")
             threads.joinAll()
@@ -106,7 +108,7 @@ package enum NodeProgram {
         for line in banner(settings, cpus, listeners, gate).lines { logger.notice("\(line)") }
         var notifier = ServiceNotifier(manager: ServiceManager(), node: node, logger: logger)
         notifier.beat()
-        serve(node, gate, sink, logger, &notifier)
+        serve(node, gate, sink, logger, placement, &notifier)
         notifier.stopping()
         metrics?.stop()
         node.lockForShutdown()
@@ -131,6 +133,7 @@ package enum NodeProgram {
     /// Handles signals until the node is to stop.
     private static func serve(
         _ node: NodeHandle, _ gate: StartGate, _ sink: LogSink, _ logger: Logger,
+        _ placement: ThreadPlacement,
         _ notifier: inout ServiceNotifier
     ) {
         var (trimmer, certificatesReadAt) = (HeapTrimmer(), SystemClock.monotonic)
@@ -138,6 +141,7 @@ package enum NodeProgram {
             switch Signals.next(withinNanos: min(notifier.intervalNanos ?? .max, HeapTrimmer.intervalNanos)) {
             case .nothing:
                 trimmer.trimIfDue { SystemClock.monotonic.nanoseconds }
+                placement.review()
                 let (seconds, now) = (node.certificateReloadSeconds, SystemClock.monotonic)
                 if seconds > 0, now >= certificatesReadAt.advanced(byMillis: seconds * 1000) {
                     certificatesReadAt = now
@@ -181,17 +185,13 @@ package enum NodeProgram {
 
     private static func start(
         _ node: NodeHandle, _ settings: Settings, _ sink: LogSink, _ listeners: NodeListeners, _ cpus: [CPU],
-        _ gate: StartGate, coresMayMove: Bool
+        _ gate: StartGate, _ placement: ThreadPlacement
     ) -> CoreThreads {
         var threads = CoreThreads()
         let seed = (UInt64.random(in: 0 ... .max), UInt64.random(in: 0 ... .max))
-        let workerCPUs = workerCPUs(beside: cpus)
         for (index, cpu) in cpus.enumerated() {
-            let near = coresMayMove ? cpus.filter { $0.numaNode == cpu.numaNode } : []
             let core = CoreThread(
-                id: CoreID(index), cpu: cpu, nearCPUs: near, workerCPUs: workerCPUs, node: node,
-                settings: settings,
-                sink: sink,
+                id: CoreID(index), cpu: cpu, placement: placement, node: node, settings: settings, sink: sink,
                 listeners: listeners.listeners(of: CoreID(index)), hashSeed: seed, gate: gate)
             do throws(PinnedThread.Failure) {
                 threads.append(

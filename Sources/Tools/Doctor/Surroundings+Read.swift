@@ -82,11 +82,6 @@ extension Surroundings {
         governors = Set(paths.compactMap(files.text)).sorted()
         processorQuota = ControlGroups(files, process).processors
         clockSource = files.text("/sys/devices/system/clocksource/clocksource0/current_clocksource")
-        if let runtime = files.number("/proc/sys/kernel/sched_rt_runtime_us"),
-            let period = files.number("/proc/sys/kernel/sched_rt_period_us"), period > 0
-        {
-            realtimeShare = runtime < 0 ? 1 : Double(runtime) / Double(period)
-        }
     }
 
     private mutating func readNetwork(_ files: KernelFiles) {

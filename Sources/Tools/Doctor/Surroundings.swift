@@ -75,8 +75,6 @@ public struct Surroundings: Sendable {
     /// How many processors' time the control groups allow; nil: no quota.
     var processorQuota: Double?
     var clockSource: String?
-    /// The share of a CPU that the kernel lets real-time threads have; 1 if it does not throttle them.
-    var realtimeShare: Double?
 
     // Network.
     var devices: [NetworkDevice]?

@@ -131,8 +131,7 @@ def test_other_threads_stay_off_the_cpu_of_a_pinned_core(start, pinning, backend
             others[f"{thread_name(task).strip()}/{task.name}"] = sorted(os.sched_getaffinity(int(task.name)))
     others = {name: cpus for name, cpus in others.items() if not name.startswith("core-")}
     assert {"log", "metrics", "pages"} <= {name.partition("/")[0] for name in others}
-    # The thread that prepares huge pages takes only idle time, wherever there is some.
-    assert others == {name: CPUS[1:] if pinning == "yes" and not name.startswith("pages") else CPUS for name in others}
+    assert others == {name: CPUS[1:] if pinning == "yes" else CPUS for name in others}
 
 
 @needs_two_cpus

@@ -84,17 +84,6 @@ def _kill_leftovers():
             process.kill()  # does nothing to one that has ended
 
 
-def _lift_idle_threads(process) -> None:
-    """A process ends when all its threads have run once more, and on busy CPUs those of idle priority wait for many seconds."""
-    if not isinstance(process, subprocess.Popen):  # it runs on another host
-        return
-    for task in Path(f"/proc/{process.pid}/task").glob("*"):
-        # The thread may have ended, and without root the limits may forbid this.
-        with contextlib.suppress(ProcessLookupError, PermissionError):
-            if os.sched_getscheduler(int(task.name)) == os.SCHED_IDLE:
-                os.sched_setscheduler(int(task.name), os.SCHED_OTHER, os.sched_param(0))
-
-
 class Server:
     """One running server. Use as a context manager, or `start` and `stop`."""
 
@@ -194,7 +183,6 @@ class Server:
         early = process.poll()
         if early is not None:
             raise ServerFailed(f"the server had ended with {early} before it was stopped\n{self.log_end()}")
-        _lift_idle_threads(process)
         process.send_signal(signal.SIGTERM)
         try:
             return process.wait(STOP_SECONDS)
@@ -205,7 +193,6 @@ class Server:
 
     def kill(self):
         if self.process and self.process.poll() is None:
-            _lift_idle_threads(self.process)
             self.process.kill()
             self.process.wait(STOP_SECONDS)
 

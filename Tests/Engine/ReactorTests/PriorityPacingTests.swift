@@ -22,7 +22,31 @@ struct PriorityPacingTests {
 
     @Test("A core that rests runs first; one that works all the time shares until it rests more")
     func restingCoresComeFirst() {
-        #expect(choices(millisWorked: [50, 85, 95, 85, 75, 85]) == [true, true, false, false, true, true])
+        #expect(
+            choices(millisWorked: [50, 85, 85, 95, 85, 75, 85]) == [
+                true, true, true, false, false, true, true,
+            ])
+    }
+
+    /// The part of 60 s in which a core runs first that wants `demand` % of its CPU, apart from one burst, and gets a third while it shares.
+    private func timeFirst(demand: UInt64) -> Double {
+        var (pacing, now, used) = (PriorityPacing(), Instant(nanoseconds: 5_000_000_000), UInt64(0))
+        let looksFirst = (0..<600).count { look in
+            let wanted = (50..<53).contains(look) ? 100 : demand
+            used += min(wanted, pacing.runsFirst ? 100 : 33) * 1_000_000
+            now = now.advanced(byMillis: 100)
+            _ = pacing.choose(at: now, busyNanos: used)
+            return pacing.runsFirst
+        }
+        return Double(looksFirst) / 600
+    }
+
+    @Test(arguments: [UInt64(10), 45, 85]) func aCoreBehindOtherTasksGetsItsPriorityBack(demand: UInt64) {
+        #expect(timeFirst(demand: demand) > 0.98)
+    }
+
+    @Test func aCoreThatOnlySeemsToRestSeldomRunsFirst() {
+        #expect(timeFirst(demand: 100) < 0.05)
     }
 
     @Test("Nothing is chosen before there is something to look back at, nor too often")

@@ -210,36 +210,16 @@ import Testing
         #expect(state("clock source") { $0.clockSource = "hpet" } == .warn)
     }
 
-    @Test(arguments: [
-        (["--cpus", "0-2"], 0.95, Finding.State.warn, Finding.State.ok),
-        (["--cpus", "0-3"], 0.95, .ok, .warn),
-        ([], 0.95, .ok, .warn),
-        (["--cpus", "0-2", "--cpu-pinning", "no"], 0.95, .ok, .warn),
-        (["--cpus", "0-2"], 1, .ok, .warn),
-        (["--cpus", "0-2"], 0.9, .ok, .warn),
-    ])
-    func realtimeIsAdvisedOnlyWhereItIsSafe(
-        flags: [String], share: Double, saving: Finding.State, yes: Finding.State
-    ) {
-        let states = ["no", "saving", "yes"].map { value in
-            state("real-time priority", of: Settings.of(flags + ["--core-realtime", value])) {
-                ($0.realtimeShare, $0.kernelRelease) = (share, "6.11.0")
-            }
-        }
-        #expect(states == [.ok, saving, yes])
-    }
-
-    @Test func realtimeNeedsThePermissionButNoThrottlingOnNewKernels() {
+    @Test func realtimeNeedsThePermission() {
         let yes = Settings.of(["--cpus", "0-2", "--core-realtime", "yes"])
         let name = "real-time priority"
-        #expect(state(name, of: yes) { ($0.realtimeShare, $0.kernelRelease) = (1, "6.12.0") } == .ok)
         #expect(state(name, of: yes) { $0.realtimePriority = .init(soft: 0, hard: 1) } == .unknown)
         #expect(state(name, of: yes) { $0.realtimePriority = .init(soft: 1, hard: 1) } == .ok)
         #expect(
             state(name, of: yes) {
                 ($0.realtimePriority, $0.capabilities) = (.init(soft: 0, hard: 0), 1 << 23)
             } == .ok)
-        #expect(remedy(name, of: Settings.of(["--cpus", "0-2"])) { _ in }?.contains("ulimit -r 1") == true)
+        #expect(state(name, of: Settings.of([])) { $0.realtimePriority = .init(soft: 0, hard: 0) } == .ok)
     }
 
     @Test func network() {

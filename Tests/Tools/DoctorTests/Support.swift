@@ -34,7 +34,6 @@ extension Surroundings {
         found.onlineCPUs = [0, 1, 2, 3]
         found.governors = ["performance"]
         found.clockSource = "tsc"
-        found.realtimeShare = 0.95
         found.devices = [NetworkDevice(name: "eth0", receiveQueues: 4, spreadsPackets: false)]
         found.acceptQueueMax = 4096
         return found
@@ -62,7 +61,6 @@ extension Surroundings {
         found.governors = ["powersave"]
         found.processorQuota = 0.5
         found.clockSource = "acpi_pm"
-        found.realtimeShare = 0.95
         found.devices = [
             NetworkDevice(name: "eth0", receiveQueues: 1, spreadsPackets: false, localCPUs: [0, 9])
         ]

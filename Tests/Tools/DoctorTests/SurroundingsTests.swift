@@ -52,14 +52,6 @@ import Testing
         #expect(found.openFilesMax == 1_048_576 && found.allowedCPUs == [0, 1, 2, 5])
     }
 
-    @Test(arguments: [("950000", 0.95), ("-1", 1.0), ("0", 0.0)])
-    func throttlingOfRealtimeThreads(runtime: String, share: Double) throws {
-        let found = try Root([
-            "/proc/sys/kernel/sched_rt_runtime_us": runtime, "/proc/sys/kernel/sched_rt_period_us": "1000000",
-        ]).read()
-        #expect(found.realtimeShare == share)
-    }
-
     @Test func memoryAndProcessors() throws {
         let cpu = "/sys/devices/system/cpu"
         let found = try Root([

@@ -114,7 +114,7 @@ import Memory
                 byteCount: configuration.arenaBytes, limit: configuration.limitBytes,
                 heaps: Shard.heapCount(databases: count),
                 numaNode: configuration.numaNode,
-                hugePages: configuration.hugePages)
+                hugePages: configuration.hugePages, placePageFeeder: configuration.placePageFeeder)
         else { return nil }
         self.arena = arena
         hasher = KeyHasher(seed: configuration.hashSeed)

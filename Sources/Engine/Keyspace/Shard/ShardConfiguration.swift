@@ -14,9 +14,11 @@ public struct ShardConfiguration: Sendable {
     public var limitBytes: Int?
     /// The NUMA node to take memory from; nil for wherever the core's first touch puts it.
     public var numaNode: Int?
-    /// Whether an idle-priority thread puts 2 MiB pages ahead of what is used: lookups among millions of keys
+    /// Whether a thread puts 2 MiB pages ahead of what is used: lookups among millions of keys
     /// cost about a third less.
     public var hugePages = true
+    /// What that thread does first.
+    package var placePageFeeder: @Sendable () -> Void = {}
     /// The wall clock at start, in microseconds: versions count on from it, so that those of an earlier run do
     /// not come again.
     public var startMicros: UInt64

@@ -73,7 +73,8 @@ import Synchronization
     /// Nothing is touched yet. Blocks use no more than `limit` of them, if it is given, unless `exceedsLimit`. `hugePages` has a
     /// thread put huge pages ahead of the frontier. Answers nil where the kernel refuses the reservation.
     public init?(
-        byteCount: Int, limit: Int? = nil, heaps: Int = 1, numaNode: Int? = nil, hugePages: Bool = true
+        byteCount: Int, limit: Int? = nil, heaps: Int = 1, numaNode: Int? = nil, hugePages: Bool = true,
+        placePageFeeder: @escaping @Sendable () -> Void = {}
     ) {
         precondition(byteCount >= 1 << 20, "an arena needs at least 1 MiB")
         precondition(heaps >= 1 && heaps <= 32768, "an arena has 1 to 32768 heaps")
@@ -97,7 +98,8 @@ import Synchronization
         unsafe self.spans = spanRegion.base.bindMemory(to: Span.self, capacity: pages + 2)
         unsafe self.lists = listRegion.base.bindMemory(
             to: UInt32.self, capacity: layout.wordCount)
-        unsafe feeder = PageFeeder(base: region.base, byteCount: bytes, enabled: hugePages)
+        unsafe feeder = PageFeeder(
+            base: region.base, byteCount: bytes, enabled: hugePages, place: placePageFeeder)
         self.region = region
         self.pageMapRegion = pageMapRegion
         self.spanRegion = spanRegion

@@ -14,20 +14,22 @@ import Synchronization
 ///  | in use | frontier | clear of the core, 1 to 2 pieces | ready pieces | piece under way | nothing behind it |
 /// ```
 /// - A touch holds no lock that another touch waits for. (MADV_COLLAPSE, which needs no advice, zeroes with the whole
-///   address space locked: whoever touches any new page then waits for a thread of idle priority.)
+///   address space locked: whoever touches any new page then waits for the feeder.)
 /// - A core that outruns the feeder gets small pages and does not wait. Only the piece under way would make it zero a whole
 ///   page itself, so the arena steps over that one and comes back to it when it is done (see `PageOrder`).
 /// - A core that does not go on gets no use of what is ready: it goes back to the kernel (`look`).
-/// - It runs at idle priority: where all cores are busy there are fewer huge pages, not slower cores.
+/// - It has normal priority: it holds the address space's lock at times, and at idle priority it could be left waiting with it.
 @safe struct PageFeeder: ~Copyable {
     @safe private struct Work: ~Copyable {
         let base: UnsafeMutableRawPointer
         let order: PageOrder
         let stopping = Atomic<Bool>(false)
         var bell = sem_t()
+        let place: @Sendable () -> Void
 
-        init(base: UnsafeMutableRawPointer, byteCount: Int) {
+        init(base: UnsafeMutableRawPointer, byteCount: Int, place: @escaping @Sendable () -> Void) {
             unsafe self.base = base
+            self.place = place
             order = PageOrder(byteCount: byteCount)
         }
     }
@@ -47,13 +49,17 @@ import Synchronization
 
     /// Feeds the region at `base`; does nothing where `enabled` is false. Where no thread can be had, or is not wanted (in
     /// tests, which play it by `order`), orders are taken and nobody works: the core gets small pages.
-    init(base: UnsafeMutableRawPointer, byteCount: Int, enabled: Bool, startsThread: Bool = true) {
+    /// - Parameter place: what the thread does first.
+    init(
+        base: UnsafeMutableRawPointer, byteCount: Int, enabled: Bool, startsThread: Bool = true,
+        place: @escaping @Sendable () -> Void = {}
+    ) {
         guard enabled else {
             unsafe work = nil
             return
         }
         let work = UnsafeMutablePointer<Work>.allocate(capacity: 1)
-        unsafe work.initialize(to: Work(base: base, byteCount: byteCount))
+        unsafe work.initialize(to: Work(base: base, byteCount: byteCount, place: place))
         unsafe sem_init(&work.pointee.bell, 0, 0)
         unsafe self.work = work
         if startsThread { thread = unsafe Self.start(work) }
@@ -134,8 +140,7 @@ import Synchronization
     }
 
     private static func run(_ work: UnsafeMutablePointer<Work>) {
-        // On the cores' CPUs too: at idle priority it would starve on a few busy ones beside them.
-        coronet_become_idle()
+        unsafe work.pointee.place()
         unsafe coronet_name_this_thread("pages")
         while true {
             while unsafe sem_wait(&work.pointee.bell) != 0 && errno == EINTR {}

@@ -31,7 +31,8 @@ import Glibc
         self.byteCount = byteCount
         // A hole that is touched must not cost its core a huge page's zeroing; see PageFeeder.
         unsafe madvise(base, byteCount, MADV_NOHUGEPAGE)
-        if let numaNode { _ = unsafe coronet_prefer_node(base, byteCount, Int32(clamping: numaNode)) }
+        // Where this is refused, a page lies where it is first touched.
+        if let numaNode { _ = unsafe coronet_prefer_node(base, byteCount, Int32(clamping: numaNode), 0) }
     }
 
     deinit {

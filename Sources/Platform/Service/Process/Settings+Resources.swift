@@ -33,7 +33,7 @@ extension Settings {
             hashSeed: seed, startMicros: UInt64(SystemClock.wallNanos / 1000))
         configuration.databaseCount = databases
         configuration.hugePages = hugePages
-        configuration.numaNode = numa ? cpu.numaNode : nil
+        configuration.numaNode = numa && cpuPinning ? cpu.numaNode : nil
         configuration.arenaBytes = Int(reservedBytes(coreCount: coreCount))
         configuration.limitBytes = Int(shardBytesMax(coreCount: coreCount))
         return configuration

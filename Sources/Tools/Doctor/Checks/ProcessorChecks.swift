@@ -1,5 +1,4 @@
 import Configuration
-import Reactor
 
 extension Doctor {
     static let processorChecks: [Check] = [
@@ -15,8 +14,7 @@ extension Doctor {
             look: quota),
         Check(
             name: "real-time priority",
-            why:
-                "without it requests wait for kernel threads on a core's CPU; with it, other tasks need a CPU and the kernel's throttling",
+            why: "with core-realtime yes, a node that may not use it does not start",
             look: realtime),
         Check(
             name: "CPU governor",
@@ -60,46 +58,17 @@ extension Doctor {
                 + "\(max(1, Int(quota)))")
     }
 
-    /// `tuning/tuner/realtime.py` gives the same advice, and also knows the NIC's interrupts and the kernel's options.
+    /// Only the permission. Whether the setting suits the host is for `coronet-tune`, which knows the NIC's interrupts.
     private static func realtime(_ found: Surroundings, _ settings: Settings) -> Verdict {
         let said = "core-realtime \(settings.realtime.rawValue)"
-        guard settings.realtime != .no else { return .ok(said) }
-        guard let allowed = found.allowedCPUs else { return .unknown("the affinity cannot be read") }
-        let isWanted = settings.realtime == .yes
-        guard settings.cpuPinning, !settings.cpus.isEmpty, !Set(allowed).isSubset(of: settings.cpus) else {
-            let reason = "\(said); no CPU is kept for other tasks"
-            return isWanted
-                ? .warn(
-                    reason, remedy: "leave a CPU out of cpus and pin the cores, or set core-realtime saving")
-                : .ok(reason)
-        }
-        guard let share = found.realtimeShare else {
-            return .unknown("kernel.sched_rt_runtime_us cannot be read")
-        }
-        // From Linux 6.12 on, ordinary threads get a twentieth of each CPU whatever that setting is.
-        let reservesTime = share < 1 || found.kernelVersion ?? (0, 0) >= (6, 12)
-        guard share > PriorityPacing.sharesFrom, reservesTime else {
-            let reason =
-                share < 1
-                ? "\(said); the kernel would pause a busy real-time core"
-                : "\(said); the kernel does not throttle real-time threads"
-            return isWanted
-                ? .warn(
-                    reason,
-                    remedy: "sysctl -w kernel.sched_rt_period_us=1000000 kernel.sched_rt_runtime_us=950000")
-                : .ok(reason)
-        }
-        let permission = "outside the packaged service, the node needs ulimit -r 1"
-        guard isWanted else {
-            return .warn(
-                "\(said), although the cores have CPUs of their own",
-                remedy:
-                    "set core-realtime yes for a lower p99, if coronet-tune config prints it and one CPU is in no node's cpus; "
-                    + permission)
-        }
         // A shell lacks it even where the service has it.
-        return found.has(.raisePriority) || found.realtimePriority?.soft != 0
-            ? .ok(said) : .unknown("\(said), which this process may not use; \(permission)")
+        guard settings.realtime != .yes || found.has(.raisePriority) || found.realtimePriority?.soft != 0
+        else {
+            return .unknown(
+                "\(said), which this process may not use; outside the packaged service, the node needs ulimit -r 1"
+            )
+        }
+        return .ok("\(said); coronet-tune config says whether yes suits this host")
     }
 
     private static func governor(_ found: Surroundings, _: Settings) -> Verdict {
