@@ -1,15 +1,17 @@
 """systemd holds the proxy's sockets during a restart, and the proxy answers what it has accepted before it stops."""
 
+import contextlib
 import os
 import socket
 import subprocess
 import sys
+import threading
 
 import pytest
 
 from support.ports import free_port
 from support.proxy import Proxy
-from support.resp import Connection, encode
+from support.resp import Connection, ConnectionClosed, encode
 from support.waiting import wait_for
 
 # Passes descriptors as sd_listen_fds(3) describes.
@@ -90,6 +92,33 @@ def test_clients_wait_in_the_socket_of_a_unit_and_page_views_finish(only):
             assert proxy.process.wait(60) == 0
         proxy.begin([("coronet-proxy.socket", listener.fileno())])
         assert proxy.ask("GET", "cart") == b"2"
+
+
+@pytest.mark.parametrize("queues", [["jobs"], ["jobs", "other"]], ids=len)
+def test_a_stop_loses_no_job_of_a_waiting_worker(only, queues):
+    with Proxy("--cluster", only) as proxy, only.connect() as producer:
+        got, workers = [], [proxy.connect() for _ in range(20)]
+
+        def work(worker):
+            with worker, contextlib.suppress(ConnectionClosed, OSError):
+                while True:
+                    got.append(int(worker.ask("BLPOP", *queues, 0)[1]))
+
+        threads = [threading.Thread(target=work, args=[worker]) for worker in workers]
+        for thread in threads:
+            thread.start()
+        process, count = proxy.process, 0
+        while process.poll() is None:
+            producer.ask("RPUSH", "jobs", count)
+            count += 1
+            if count == 100:
+                process.terminate()
+            # Most workers are blocked at any time.
+            wait_for(lambda pushed=count: len(got) == pushed or not all(thread.is_alive() for thread in threads), every=0)
+        for thread in threads:
+            thread.join()
+        assert sorted(got + [int(job) for job in producer.ask("LRANGE", "jobs", 0, -1)]) == list(range(count))
+        proxy.process = None
 
 
 def test_a_socket_on_another_port_is_refused(only):

@@ -49,8 +49,8 @@ import Testing
             Doctor.examine(.terrible, for: settings).filter { $0.name != "locked memory" }
             + Doctor.examine(newer, for: settings).filter { $0.name == "locked memory" }
         #expect(findings.count == Doctor.checks.count)
-        // Neither setting of init_on_alloc is wrong.
-        for finding in findings where finding.name != "memory zeroing" {
+        // Neither setting of init_on_alloc is wrong, and a service may have a priority that a shell lacks.
+        for finding in findings where !["memory zeroing", "real-time priority"].contains(finding.name) {
             #expect(finding.state == .warn || finding.state == .fail, "\(finding.name)")
             #expect(finding.remedy?.isEmpty == false, "\(finding.name)")
         }

@@ -123,7 +123,7 @@ extension Router {
         request.state.sentAt = now
         backend.requestBytes += request.command.count
         if backend.isReady { backend.write(request) } else { request.state.bufferedAt = .max }
-        if request.state.mayBlock, backend.owner?.leftAt != nil { passOnDeparture(to: backend) }
+        if request.state.mayBlock, backend.owner?.isLeaving == true { passOnDeparture(to: backend) }
         schedule(backend)
     }
 

@@ -75,6 +75,7 @@ final class Client: Connection {
     var lastInput: Instant
     var library: (name: [UInt8], version: [UInt8]) = ([], [])
     var isRecorded = false
+    var recordedLoad = (requests: 0, outputBytes: 0)
     /// When its last blocking command ended.
     var unblockedAt = Instant.past
     var mapCheck: MapCheck?

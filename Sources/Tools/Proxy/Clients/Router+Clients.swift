@@ -91,7 +91,8 @@ extension Router {
     /// Nothing more is read from the client. It is closed once its requests are answered.
     func endInput(of client: Client) {
         client.hasEndedInput = true
-        if client.isWaitingOnNode { close(client) } else { resumeLater(client) }
+        client.ownBackends.forEach(passOnDeparture)
+        resumeLater(client)
     }
 
     /// While the proxy stops: ends the input of the clients that have sent nothing for a second, or of all.

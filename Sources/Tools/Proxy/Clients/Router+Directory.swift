@@ -84,11 +84,10 @@ extension Router {
     func updateRecords() {
         context.directory.withLock { records in
             for client in clients.values {
-                // Its record changes until its replies have gone.
-                let isBusy = !client.pending.isEmpty || client.outputBytes > 0
-                if !exchange(&client.isRecorded, with: !isBusy) || isBusy {
-                    records[client.id] = ClientRecord(client, mailbox: mailbox)
-                }
+                let load = (client.pending.count, client.outputBytes)
+                if client.isRecorded, client.recordedLoad == load { continue }
+                (client.isRecorded, client.recordedLoad) = (true, load)
+                records[client.id] = ClientRecord(client, mailbox: mailbox)
             }
         }
     }

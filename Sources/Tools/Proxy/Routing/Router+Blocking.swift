@@ -31,7 +31,9 @@ extension Router {
         (request.state.isBlocked, request.state.started) = (true, now)
         // The requests in front of it still run.
         if let client = request.client, client.pending.first === (request.detailsIfAny?.parent ?? request) {
-            if client.isLeaving { close(client) } else { updateFlow(of: client) }
+            // A client that is still there gets what the node pops before it ends the wait.
+            let isOver = client.leftAt != nil || client.hasEndedInput && backend.sendingSide == .open
+            if isOver { close(client) } else { updateFlow(of: client) }
         }
         return true
     }
