@@ -20,6 +20,8 @@ final class ThreadPlacement: Sendable {
     /// Where every thread but the cores and their page feeders runs: on the CPUs that no core has. Where there are none, on any.
     let workerCPUs: [CPU]
     private let coreCPUs: [CPU]
+    /// Those that the process began with.
+    private let allowed: [CPU]
     private let coresMayMove: Bool
     private let settings: Settings
     private let logger: Logger
@@ -31,14 +33,13 @@ final class ThreadPlacement: Sendable {
         (self.coreCPUs, self.coresMayMove, self.settings, self.logger) = (
             coreCPUs, coresMayMove, settings, logger
         )
-        let allowed = Affinity.allowedCPUs()
+        allowed = Affinity.allowedCPUs()
         let others = allowed.filter { !coreCPUs.contains($0) }
         workerCPUs = others.isEmpty || !settings.cpuPinning ? allowed : others
     }
 
     /// Moves the threads that exist, and so all that they start, to the workers' CPUs. Call it before the cores start.
     func placeWorkers() {
-        let allowed = Affinity.allowedCPUs()
         guard workerCPUs != allowed else { return }
         // The C library allows eight heaps for each CPU in a thread's mask. Cores must not share heaps because that has shrunk.
         _ = mallopt(M_ARENA_TEST, Int32(8 * Set(allowed + coreCPUs).count))
@@ -98,10 +99,13 @@ final class ThreadPlacement: Sendable {
         guard let found = Affinity.allowedCPUs(ofThread: thread), found != place?.reported ?? wanted else {
             return false
         }
-        let isRepaired = Set(found).isStrictSuperset(of: wanted) && Affinity.allow(thread: thread, on: wanted)
+        // A node that was given no CPUs keeps those that somebody adds.
+        let isUnpinned =
+            Set(found).isStrictSuperset(of: wanted) && (!coresMayMove || found.allSatisfy(allowed.contains))
+        let isRepaired = isUnpinned && Affinity.allow(thread: thread, on: wanted)
         place?.reported = isRepaired ? nil : found
         if let name = place?.name, !isRepaired {
-            logger.notice("\(name) now runs on CPU \(Self.text(found)); its place is \(Self.text(wanted))")
+            logger.notice("\(name) now runs on CPU \(Self.text(found)); it began on \(Self.text(wanted))")
         }
         return isRepaired
     }

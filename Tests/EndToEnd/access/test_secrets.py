@@ -50,6 +50,8 @@ TOOLS = {
     "cluster check": "{node}",
     "cluster config get": "{node} *",
     "cluster config set": "{node} maxclients 1000",
+    "cluster user set": "{node} nobody off",
+    "cluster user delete": "{node} nobody",
     "cluster add": "{other} {node} --dry-run",
     "cluster remove": "{node} --dry-run",
     "cluster rebalance": "{node} --dry-run",

@@ -3,6 +3,7 @@
 import os
 import random
 import re
+import resource
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -26,6 +27,11 @@ def needs_linux(*version):
     return pytest.mark.skipif(not HAS_IO_URING or KERNEL < version, reason=f"needs io_uring of Linux {version}")
 
 
+needs_zero_copy = pytest.mark.skipif(
+    not HAS_IO_URING or (os.geteuid() != 0 and KERNEL >= (6, 14) and resource.getrlimit(resource.RLIMIT_MEMLOCK)[0] >= 0),
+    reason="needs io_uring, and no limit on locked memory that rings share")
+
+
 def features(node):
     """The active ones and the missing ones."""
     active, _, missing = node.info("coronet")["kernel_interface"].partition(": ")[2].partition("; without: ")
@@ -37,6 +43,7 @@ def counter(node, name):
 
 
 @needs_linux(6, 16)
+@needs_zero_copy
 def test_info_shows_what_is_active(start):
     options = {"registered files", "receive bundles", "zero-copy sends", "busy polling", "connection steering"}
     assert features(start(ALL))[0] >= options
@@ -73,7 +80,7 @@ def test_a_registered_connection_ends_while_another_is_stuck(start):
     wait_for(lambda: counter(node, "ring_registered_sockets") == 0)
 
 
-@needs_io_uring
+@needs_zero_copy
 def test_unread_replies_are_not_overwritten_by_later_ones(start):
     """The replies wait in the node's socket buffers, where they still refer to its memory. Some connections are closed by then."""
     node = start(ZERO_COPY)
@@ -90,7 +97,7 @@ def test_unread_replies_are_not_overwritten_by_later_ones(start):
         assert [client.read() for client in slow] == [b"$200000\r\n" + value + b"\r\n" for value in values]
 
 
-@needs_io_uring
+@needs_zero_copy
 def test_replies_of_changing_sizes_beside_snapshots(start):
     """Values are replaced and their pages given back right after they were sent."""
     node = start(ZERO_COPY)
@@ -119,9 +126,10 @@ def test_replies_are_copied_beyond_the_locked_memory_limit():
         client.ask("SET", "key", value)
         assert client.ask("GET", "key") == value
         assert counter(node, "ring_zero_copy_sends") == 0
+        assert KERNEL < (6, 14) or "zero-copy sends" in features(node)[1]
 
 
-@needs_io_uring
+@needs_zero_copy
 def test_readers_of_one_large_value_take_no_memory_for_it(start):
     node = start({**ZERO_COPY, "maxmemory": "24mb", "maxmemory-policy": "allkeys-lru"})
     value = random.Random(1).randbytes(8 << 20)
@@ -135,7 +143,7 @@ def test_readers_of_one_large_value_take_no_memory_for_it(start):
         assert node.info("stats")["evicted_keys"] == "0"
 
 
-@needs_io_uring
+@needs_zero_copy
 def test_killing_a_client_that_never_reads_frees_its_deleted_value(start):
     node = start(ZERO_COPY, cores=1)
     with node.connect() as client, node.connect(receive_buffer=4096) as stuck:

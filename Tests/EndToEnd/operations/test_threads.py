@@ -54,13 +54,21 @@ def test_threads_that_the_system_unpins_are_put_back(start):
 def test_a_core_that_somebody_moves_stays_there_and_is_logged_once(start):
     node = start(PINNED, cores=1)
     os.sched_setaffinity(threads(node)["core-0"], CPUS[1:2])
-    node.wait_for_log(f"core 0 now runs on CPU {CPUS[1]}; its place is {CPUS[0]}")
+    node.wait_for_log(f"core 0 now runs on CPU {CPUS[1]}; it began on {CPUS[0]}")
     # The repair shows that the node has looked again.
     os.sched_setaffinity(threads(node)["log"], CPUS)
     node.wait_for_log("they are back on their CPUs")
     assert masks(node)["core-0"] == CPUS[1:2]
     node.stop()
     assert node.whole_log().count("core 0 now runs on") == 1
+
+
+@needs_two_cpus
+def test_a_node_that_was_given_no_cpus_keeps_those_that_somebody_adds():
+    with WrappedServer(["taskset", "-c", str(CPUS[0])], {"cpus": ""}) as node:
+        os.sched_setaffinity(threads(node)["core-0"], CPUS)
+        node.wait_for_log("core 0 now runs on CPU")
+        assert masks(node)["core-0"] == CPUS
 
 
 def test_no_thread_has_idle_priority(start):

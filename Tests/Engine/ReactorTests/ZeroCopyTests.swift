@@ -8,9 +8,7 @@ import Testing
 @Suite(.serialized, EachBackend(), IOUringOnly()) struct ZeroCopyTests {
     private func makeLoop() throws -> TestLoop {
         let loop = try TestLoop()
-        var options = RingOptions()
-        options.zeroCopyBytesMin = 1
-        loop.ring.enable(options)
+        loop.ring.zeroCopyBytesMin = 1
         return loop
     }
 
@@ -49,6 +47,20 @@ import Testing
         #expect(loop.run { $0.saw(.sent, socket) })
         let (sends, isForgotten) = (loop.ring.counters.zeroCopySends, loop.ring.gatheredSends.isEmpty)
         #expect((sends > 0) == (count > IORing.copiedEndBytes) && isForgotten)
+    }
+
+    @Test func aPeerThatReadsShowsProgressWhileTheSendWaitsForAcknowledgements() throws {
+        let (loop, bytes) = (try makeLoop(), unsafe borrowedBytes(100_000))
+        defer { unsafe bytes.deallocate() }
+        loop.ring.sendPieceBytes = 8192
+        let (client, socket) = try unsafe unreadSend(of: bytes, on: loop)
+        loop.log = []
+        var count = 0
+        while count < bytes.count {
+            loop.turn(millis: 0)
+            count += client.receive(min(1000, bytes.count - count), waits: false).count
+        }
+        #expect(loop.run { $0.saw(.sent, socket) } && loop.saw(.sentPart, socket))
     }
 
     @Test func aCloseFreesTheMemoryThatAPeerNeverAcknowledges() throws {

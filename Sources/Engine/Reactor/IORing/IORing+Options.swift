@@ -19,9 +19,11 @@ extension IORing {
             features.note("receive bundles", isActive: buffers.tracksOrder)
         }
         if options.zeroCopyBytesMin > 0 {
-            if isIOUring { zeroCopyBytesMin = options.zeroCopyBytesMin }
+            // Bytes that a peer has not acknowledged count as locked, also after the process has ended.
+            let isActive = isIOUring && !features.sharesLockedMemory
+            if isActive { zeroCopyBytesMin = options.zeroCopyBytesMin }
             features.reportsCopies = version >= (6, 2)
-            features.note("zero-copy sends", isActive: isIOUring)
+            features.note("zero-copy sends", isActive: isActive)
         }
         if options.busyPollMicros > 0 {
             features.note("busy polling", isActive: isIOUring && registerNAPI(options))

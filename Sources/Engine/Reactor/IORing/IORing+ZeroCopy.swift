@@ -35,6 +35,10 @@ extension IORing {
             send.notificationsOwed -= 1
             if send.notificationsOwed == 0, let last = send.lastResult.take() {
                 gatheredSendEnded(index, last, &events)
+            } else if !sockets[index].flags.contains(.closing) {
+                // It shows that the peer reads.
+                events.append(
+                    Event(.sentPart, SocketID(slot: index, generation: sockets[index].generation), count: 0))
             }
             return
         }

@@ -60,6 +60,7 @@ extension Router {
         case .clientList: .permission([["CLIENT", "LIST", "ID", "1"]])
         case .clientKill: .permission([["CLIENT", "KILL", "ID", "\(Int64.max)"]])
         case .slowlogGet: .permission([["SLOWLOG", "GET", "0"]])
+        case .slowlogHelp: .permission([["SLOWLOG", "HELP"]])
         case .slowlogLen: .permission([["SLOWLOG", "LEN"]])
         // The malformed GET aborts the transaction.
         case .slowlogReset: .permission([["MULTI"], ["SLOWLOG", "RESET"], ["GET"], ["EXEC"]], counting: 1)
