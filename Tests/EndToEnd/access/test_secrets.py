@@ -50,7 +50,6 @@ TOOLS = {
     "cluster check": "{node}",
     "cluster config get": "{node} *",
     "cluster config set": "{node} maxclients 1000",
-    "cluster user set": "{node} nobody off",
     "cluster user delete": "{node} nobody",
     "cluster add": "{other} {node} --dry-run",
     "cluster remove": "{node} --dry-run",
@@ -97,6 +96,14 @@ CLIENTS["cluster import"] += [
     f"CORONET_FROM_AUTH={{secret}} {IMPORT} --from redis://{{node}}",
     f"CORONET_TLS_KEY_PASS={{secret}} {IMPORT} --from rediss://127.0.0.1:{{node_tls}} --from-password {{right}} "
     "--from-cacert {ca} --from-cert {cert} --from-key {locked_key}",
+]
+CLIENTS["doctor"] = [(login.format("doctor {file}"), "cluster-enabled yes\nport {node_port}\ntls-port {node_tls}\n") for login in LOGINS]
+CLIENTS["doctor"] += [(f"doctor {{file}} {option}", "cluster-enabled yes\nport {node_port}\nrequirepass {secret}\n")
+                      for option in ("--json", "--password-file {file}")]
+CLIENTS["cluster user set"] = [
+    *(login.format("cluster user set {node} nobody") + " -- off" for login in LOGINS),
+    ("cluster user set {node} nobody --password-file {file} -- off", "{secret}\n"),
+    *(f"REDISCLI_AUTH={{right}} cluster user set {{node}} nobody -- {sign}{{secret}}" for sign in "><#!"),
 ]
 CLIENTS["cluster config set"] += [
     *(f"{SET} {name} {{secret}}" for name in ("masterauth", "MASTERAUTH", "primaryauth", "tls-key-file-pass", "tls-client-key-file-pass")),
