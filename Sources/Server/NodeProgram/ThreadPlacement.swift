@@ -99,7 +99,7 @@ final class ThreadPlacement: Sendable {
         guard let found = Affinity.allowedCPUs(ofThread: thread), found != place?.reported ?? wanted else {
             return false
         }
-        // A node that was given no CPUs keeps those that somebody adds.
+        // Cores that were not asked to stay on one CPU keep those that somebody adds.
         let isUnpinned =
             Set(found).isStrictSuperset(of: wanted) && (!coresMayMove || found.allSatisfy(allowed.contains))
         let isRepaired = isUnpinned && Affinity.allow(thread: thread, on: wanted)

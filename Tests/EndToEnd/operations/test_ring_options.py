@@ -4,6 +4,7 @@ import os
 import random
 import re
 import resource
+import select
 from contextlib import ExitStack
 from pathlib import Path
 
@@ -141,6 +142,22 @@ def test_readers_of_one_large_value_take_no_memory_for_it(start):
         assert all(reader.read() == b"$8388608\r\n" + value + b"\r\n" for reader in readers)
         assert counter(node, "ring_zero_copy_sends") > 0
         assert node.info("stats")["evicted_keys"] == "0"
+
+
+@needs_linux(6, 2)
+@needs_zero_copy
+def test_the_first_piece_of_a_reply_is_notified_while_the_rest_is_unread(start):
+    """That is how `timeout` sees a slow reader. Over loopback every notification counts as a copy."""
+    node = start(ZERO_COPY, cores=1)
+    with node.connect(receive_buffer=65536) as client:
+        client.ask("SETRANGE", "key", 3_000_000, "x")
+        client.send(encode("GET", "key"))
+        wait_for(lambda: counter(node, "ring_zero_copy_sends") >= 2)
+        left = 1_500_000
+        while left:
+            assert select.select([client.socket], [], [], 60)[0]
+            left -= len(client.socket.recv(min(left, 10_000)))
+        wait_for(lambda: counter(node, "ring_zero_copy_copied") > 0)
 
 
 @needs_zero_copy

@@ -11,11 +11,11 @@ extension IORing {
     /// Queues at most `count` bytes of the socket's send, of which more than the copied end is left.
     mutating func queueZeroCopySend(_ send: GatheredSend, on index: UInt32, count: Int) {
         let (unsent, entry) = (sockets[index].unsentCount, unsafe nextSubmission())
-        let isLast = count >= unsent - Self.copiedEndBytes
+        // EOR: no later bytes join its last packet, so its notification does not wait for theirs.
         unsafe io_uring_prep_sendmsg_zc(
             entry, sockets[index].descriptor,
             send.message(unsentCount: unsent, atMost: min(count, unsent - Self.copiedEndBytes)),
-            UInt32(MSG_NOSIGNAL) | UInt32(MSG_WAITALL) | (isLast ? UInt32(MSG_EOR) : 0))
+            UInt32(MSG_NOSIGNAL) | UInt32(MSG_WAITALL) | UInt32(MSG_EOR))
         if features.reportsCopies { unsafe entry.pointee.ioprio = UInt16(coronet_send_report_usage) }
         unsafe useRegisteredFile(index, in: entry)
         unsafe entry.pointee.user_data = Self.token(
