@@ -15,7 +15,7 @@ from support import settings
 from support.freezing import frozen
 from support.import_sides import TAGS, Sharded, Standalone
 from support.import_traffic import Traffic
-from support.importing import BINARIES, DELAY_MILLIS, following, is_in_import_mode, run
+from support.importing import BINARIES, DELAY_MILLIS, following, is_in_import_mode, run, run_import
 from support.routing import Client, Router
 from support.waiting import wait_for
 
@@ -175,6 +175,19 @@ def interrupt(kinds, phase, faults, chance, shapes=(Standalone,)):
     pytest.param("valkey", "copy", ["SIGKILL"], marks=pytest.mark.long)])
 def test_chosen_faults_leave_true_deadlines(target, phase, faults):
     interrupt(("coronet", target), phase, faults, random.Random(phase))
+
+
+@pytest.mark.parametrize("kind", ["redis8", "valkey"])
+def test_a_hash_never_arrives_without_the_ttls_of_its_fields(kind):
+    """A refusal ends the import at the place where a crash can."""
+    with Standalone(BINARIES["coronet"](), 1, {}) as source, Standalone(BINARIES[kind](), 1, {}) as target:
+        run(source.primary, f"HSETEX session PXAT {DEADLINE} FIELDS 2 a 1 b 2")
+        run(target.primary, "ACL SETUSER default -hpexpireat")
+        assert "NOPERM" in run_import(target.primary, source.primary, status=1)
+        assert deadlines_by_key(target) == {}
+        run(target.primary, "ACL SETUSER default +hpexpireat")
+        run_import(target.primary, source.primary)
+        assert deadlines_by_key(target) == {b"session": [DEADLINE] * 2}
 
 
 @pytest.mark.long

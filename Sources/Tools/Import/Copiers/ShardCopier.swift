@@ -61,22 +61,31 @@ class ShardCopier: Copier {
             owners: Array(repeating: 0, count: Slot.count), takePieces: isCoronet, readFieldTTLs: isCoronet)
         let export = try KeyExport(to: targets, database: isForRepairs ? nil : options.database) {
             [unowned self] commands, _, _ in
-            _ = try reader.read(commands.span.raw) { arguments, whole in
-                guard !arguments[0].spells("select"), isForRepairs || isCurrent(arguments[1], at: 0) else {
-                    return
-                }
-                try writer.add(
-                    keys: CollectionOfOne(1), of: arguments, slot: Int(Slot.of(key: arguments[1]).rawValue)
-                ) {
-                    $0.buffer.append(whole)
-                }
-            }
+            try write(exported: commands, isForRepairs: isForRepairs)
         }
         export.keepsExpired = follows
         if follows, !writer.isInImportMode {
             export.noteDeadline = { [unowned self] in expiring.note($0, of: $1, field: $2) }
         }
         return export
+    }
+
+    /// A hash goes together with the commands that give its fields their TTLs, so that no interruption leaves it without them.
+    private func write(exported commands: [UInt8], isForRepairs: Bool) throws {
+        var (key, start, end, count) = ([UInt8](), 0, 0, 0)
+        func writeValue() throws {
+            defer { (start, count) = (end, 0) }
+            guard count > 0, isForRepairs || isCurrent(key.span.raw, at: 0) else { return }
+            try writer.add(key: key, commands: commands.span.raw.extracting(start..<end), count: count)
+        }
+        _ = try reader.read(commands.span.raw) { arguments, whole in
+            if !arguments[0].spells("hpexpireat") { try writeValue() }
+            end += whole.byteCount
+            guard !arguments[0].spells("select") else { return }
+            if count == 0 { key = arguments[1].copied() }
+            count += 1
+        }
+        try writeValue()
     }
 
     /// Lends the export for single values, and sends what `body` has added.

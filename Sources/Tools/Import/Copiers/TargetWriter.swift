@@ -13,8 +13,19 @@ final class TargetWriter {
         case queued
         /// To the EXEC of an EXISTS or HLEN, an HEXISTS for each field, and a write: all of them were there, and the write is a success.
         case existed(keys: Int, fields: Int)
+        /// To the EXEC of so many writes: none is an error.
+        case executed(count: Int)
         /// To Memcached's `add`.
         case storedOrKept
+
+        /// Those to MULTI and to the commands that it queues.
+        fileprivate var earlierReplies: Int {
+            switch self {
+            case .existed(_, let fields): 3 + fields
+            case .executed(let count): 1 + count
+            default: 0
+            }
+        }
     }
 
     /// The commands for one primary.
@@ -87,6 +98,15 @@ final class TargetWriter {
             Sent(expectation: expectation, keys: keyEnds.count - 1..<keyEnds.count), slot: key.slot, write)
     }
 
+    /// Adds encoded writes to one key, which take effect together.
+    func add(key: [UInt8], commands: RawSpan, count: Int) throws {
+        try add(key: key, expecting: count == 1 ? .success : .executed(count: count)) {
+            if count > 1 { $0.buffer.append("*1\r\n$5\r\nMULTI\r\n" as StaticString) }
+            $0.buffer.append(commands)
+            if count > 1 { $0.buffer.append("*1\r\n$4\r\nEXEC\r\n" as StaticString) }
+        }
+    }
+
     private func keep(_ key: RawSpan) {
         keyBytes.append(key)
         keyEnds.append(keyBytes.count)
@@ -100,10 +120,9 @@ final class TargetWriter {
         let queue = queues[layout.owners[slot]]
         let before = queue.commands.buffer.count
         write(&queue.commands)
-        if case .existed(_, let fields) = sent.expectation {
-            queue.sent += repeatElement(
-                Sent(expectation: .queued, keys: sent.keys, readCount: sent.readCount), count: 3 + fields)
-        }
+        queue.sent += repeatElement(
+            Sent(expectation: .queued, keys: sent.keys, readCount: sent.readCount),
+            count: sent.expectation.earlierReplies)
         queue.sent.append(sent)
         byteCount += queue.commands.buffer.count - before
         if byteCount >= Self.batchBytes { try flush() }
@@ -242,6 +261,13 @@ final class TargetWriter {
             return found >= keys
                 && results.dropFirst().dropLast() == Array(repeating: .integer(1), count: fields)[...]
                 && outcome != .null
+        case .executed:
+            guard case .array(let results)? = try? Reply(reply) else { return false }
+            for case .error(let text) in results {
+                let line = [UInt8(ascii: "-")] + text + "\r\n".utf8
+                return try meets(line.span.raw, .success, keys, from: node)
+            }
+            return true
         case .storedOrKept:
             let text = reply.text.split(whereSeparator: \.isNewline).last ?? ""
             guard text == "STORED" || text == "NOT_STORED" else {
