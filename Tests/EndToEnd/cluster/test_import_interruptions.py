@@ -190,6 +190,14 @@ def test_a_hash_never_arrives_without_the_ttls_of_its_fields(kind):
         assert deadlines_by_key(target) == {b"session": [DEADLINE] * 2}
 
 
+def test_a_hash_with_many_field_ttls_needs_no_room_for_all_their_commands():
+    with Standalone(BINARIES["coronet"](), 1, {}) as source, Standalone(BINARIES["redis8"](), 1, {}) as target:
+        run(source.primary, *(f"HSETEX big PXAT {DEADLINE + number} FIELDS 1 f{number} v" for number in range(50_000)))
+        run(target.primary, "CONFIG SET maxmemory 16mb")
+        run_import(target.primary, source.primary)
+        assert sorted(deadlines_by_key(target)[b"big"]) == list(range(DEADLINE, DEADLINE + 50_000))
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("number", range(len(PHASES)))
 @pytest.mark.parametrize(("source", "target"), PAIRS)

@@ -70,7 +70,11 @@ class ShardCopier: Copier {
         return export
     }
 
+    /// In one transaction.
+    private static var fieldTTLsMax: Int { 1000 }
+
     /// A hash goes together with the commands that give its fields their TTLs, so that no interruption leaves it without them.
+    /// A target keeps a transaction's commands in its memory, at several hundred bytes each, so a large hash takes several.
     private func write(exported commands: [UInt8], isForRepairs: Bool) throws {
         var (key, start, end, count) = ([UInt8](), 0, 0, 0)
         func writeValue() throws {
@@ -79,7 +83,7 @@ class ShardCopier: Copier {
             try writer.add(key: key, commands: commands.span.raw.extracting(start..<end), count: count)
         }
         _ = try reader.read(commands.span.raw) { arguments, whole in
-            if !arguments[0].spells("hpexpireat") { try writeValue() }
+            if !arguments[0].spells("hpexpireat") || count > Self.fieldTTLsMax { try writeValue() }
             end += whole.byteCount
             guard !arguments[0].spells("select") else { return }
             if count == 0 { key = arguments[1].copied() }

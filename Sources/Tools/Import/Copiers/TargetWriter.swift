@@ -235,7 +235,9 @@ final class TargetWriter {
         _ reply: RawSpan, _ expectation: Expectation, _ keys: Range<Int>, from node: NodeAddress
     ) throws -> Bool {
         if reply.byte(at: 0) == UInt8(ascii: "-") {
-            let (error, name) = (reply.extracting(1..<reply.byteCount - 2).text, key(keys.lowerBound))
+            let text = reply.extracting(1..<reply.byteCount - 2).text
+            let error = String(text.trimmingPrefix("EXECABORT Transaction discarded because of: "))
+            let name = key(keys.lowerBound)
             problem = "\(node) refused the key \(name.shown): \(error)"
             if error.hasPrefix("OOM") {
                 refusalForMemory = refusalForMemory ?? problem
