@@ -129,6 +129,8 @@ class Site:
     def start_node(self, zone: str) -> None:
         (self.folder / zone / "node.conf").write_text(self.text(zone))
         self.nodes[zone] = self.run(self.ports[zone], "node", str(self.folder / zone / "node.conf"))
+        # The port opens first, and the survey reads this file.
+        wait_for((self.folder / zone / "nodes.conf").exists, f"{zone} writes no nodes.conf")
 
     def create(self) -> None:
         """With the role's login. The role itself refuses three nodes on one address."""
