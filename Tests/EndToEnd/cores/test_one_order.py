@@ -238,3 +238,17 @@ def test_a_script_without_flags_may_use_any_key_of_a_cluster_node(cluster):
     with node.connect() as connection:
         connection.pipeline([*(("SET", page, 1) for page in pages), ("SADD", "tag", *pages)])
         assert [connection.ask("EVAL", clear, 1, "tag"), connection.ask("DBSIZE")] == [1, 0]
+
+
+@pytest.mark.parametrize("cores", [2, 4])
+def test_a_reading_transaction_may_meet_a_full_batch_behind_a_write_across_cores(start, cores):
+    """A batch for one core takes 256 requests."""
+    keys = [f"k{number}" for number in range(8)]
+    with start({"appendonly": "yes", "cpus": f"0-{cores - 1}", "cpu-pinning": "no"}).connect() as client:
+        for count in range(236, 266):
+            for filler in keys:
+                write = ("MSET", *(word for key in keys for word in (key, count)))
+                reads = [("GET", key) for key in keys if key != filler] + [("GET", filler)]
+                filling = [("MULTI",), write, *[("GET", filler)] * count, ("EXEC",)]
+                replies = client.pipeline([*filling, ("MULTI",), *reads, ("EXEC",)])
+                assert replies[-1] == b"*8\r\n" + b"$3\r\n%d\r\n" % count * 8

@@ -189,8 +189,10 @@ struct Outbox: ~Copyable {
         open[lane.index].body.wave = number
     }
 
-    /// Before a write across cores is divided: all its shares must get the same block.
-    mutating func makeRoomInBlock(forWave number: Int32) {
+    /// Before a write or a transaction is divided. In a block one full batch closes all, but a write's shares must get the same block, and
+    /// a transaction adds to each of its shares until its last command.
+    mutating func makeRoomInBlock(forWave number: Int32, isWrite: Bool) {
+        guard isWrite || writeOrder.needsBlock else { return }
         writeOrder.needsBlock = true
         var isFull = false
         forEachWaveLane { outbox, lane in

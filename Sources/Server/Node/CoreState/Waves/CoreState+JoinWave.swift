@@ -138,7 +138,9 @@ extension CoreState {
         let wave = ordering.waves.open(isStep: isStep)
         // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { base.node.multiWrites.begin(on: base.id) }
-        if isWrite, isFenced, own.expectsJournal { base.outbox.makeRoomInBlock(forWave: wave) }
+        if isWrite || isTransaction, isFenced, own.expectsJournal {
+            base.outbox.makeRoomInBlock(forWave: wave, isWrite: isWrite)
+        }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
         if isFenced, base.tuning.ordersMultiShardCalls {
             (base.office.needsFence, base.office.hasTimedWave) = (true, true)
