@@ -20,7 +20,7 @@ package struct Lease: Sendable {
     /// 0 stands for a Memcached client's placeholder, which no `LEASE.SET` can fulfil.
     package let token: Int64
     package let grantedAt: Int64
-    package let deadline: Int64
+    package fileprivate(set) var deadline: Int64
     let slot: Int
     var hasWaiters = false
     var kind = Kind.explicit
@@ -133,6 +133,13 @@ package struct LeaseTable {
     /// The key's lease, if it is live and has this token.
     package func lease(on name: LeaseName, token: Int64, at now: Int64) -> Lease? {
         lease(on: name, at: now).flatMap { token > 0 && $0.token == token ? $0 : nil }
+    }
+
+    /// Moves the end of a lease to `millis` from now, unless it ends later already. False if the token is no longer valid.
+    package mutating func extend(_ name: LeaseName, token: Int64, millis: Int64, at now: Int64) -> Bool {
+        guard let deadline = lease(on: name, token: token, at: now)?.deadline else { return false }
+        leases[name]?.deadline = max(deadline, now + millis)
+        return true
     }
 
     package mutating func fulfil(_ name: LeaseName) { if remove(name) { counts.fulfilled += 1 } }

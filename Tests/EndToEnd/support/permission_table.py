@@ -64,6 +64,7 @@ COMMANDS = [
     Row("LEASE.GET MISSING 600000 WAIT 600000", LEASE_READERS, _lease(b"load", token=b":0")),
     Row("LEASE.GET LEASED 600000", LEASE_READERS, _lease(b"busy")),
     Row("LEASE.SET LEASED TOKEN x", WRITERS),
+    Row("LEASE.EXTEND LEASED TOKEN 100000", WRITERS),
     Row("LEASE.RELEASE LEASED TOKEN", WRITERS),
     Row("LEASE.VOID", WRITERS | {"other-keys"}, rb"\+OK\r\n"),
 

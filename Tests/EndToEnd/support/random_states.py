@@ -17,7 +17,7 @@ Words = list[Any]
 # They need another node, or arguments that only a node can make.
 LEFT_OUT = {
     "migrate", "cluster|flushslot", "trimslots", "region.apply", "region.merge", "restore.piece", "tag.apply", "function|restore",
-    "lease.set", "lease.release", "cas", "mcalter", "mcstore",
+    "lease.set", "lease.extend", "lease.release", "cas", "mcalter", "mcstore",
     # They would erase the other episodes.
     "flushall", "flushdb", "mcflush", "function|flush",
 }

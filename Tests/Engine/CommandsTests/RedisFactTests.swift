@@ -371,7 +371,7 @@ import Testing
         "delex", "delifeq", "digest", "msetex", "hgetdel", "hgetex", "hsetex", "xackdel", "xdelex", "xnack",
         "trimslots", "increx", "xcfgset", "xidmprecord", "script|show",
         "mcread", "mcalter", "mcstore",
-        "mcflush", "mcstats", "lease.get", "lease.set", "lease.release", "lease.void", "hotkeys", "tag.set",
+        "mcflush", "mcstats", "lease.get", "lease.set", "lease.extend", "lease.release", "lease.void", "hotkeys", "tag.set",
         "tag.invalidate", "tag.invalidateprefix", "tag.apply", "hexpire", "hexpireat",
         "hexpiretime", "hpersist", "hpexpire", "hpexpireat", "hpexpiretime", "hpttl", "httl", "region",
         "region.apply", "region.merge", "restore.piece", "region|activate", "region|hello", "region|help",

@@ -11,7 +11,7 @@ DATA_CATEGORIES = {
     *("@keyspace", "@scripting", "@transaction", "@pubsub"),
 }
 LEFT_OUT = {
-    "no peer has it, and it needs a token from an earlier reply": "cas lease.set lease.release",
+    "no peer has it, and it needs a token from an earlier reply": "cas lease.set lease.extend lease.release",
     "internal to the Memcached protocol, which `perf/distributed memcached` measures": "mcread mcalter mcstore mcflush",
     "needs a second node; see `perf/distributed reshard`": "migrate restore-asking trimslots",
     "no peer has it; see `perf/tags`": "tag.invalidate tag.invalidateprefix",

@@ -27,12 +27,16 @@ package struct LeaseRequest {
         self = request
     }
 
-    init(parsing arguments: Arguments) throws(CommandError) {
-        guard let millis = Decimal.parse(arguments[2]) else { throw .notInteger }
+    static func leaseMillis(_ word: RawSpan) throws(CommandError) -> Int64 {
+        guard let millis = Decimal.parse(word) else { throw .notInteger }
         guard 1...LeaseTable.millisMax ~= millis else {
             throw .message("ERR lease-ms must be from 1 to 3600000")
         }
-        leaseMillis = millis
+        return millis
+    }
+
+    init(parsing arguments: Arguments) throws(CommandError) {
+        leaseMillis = try Self.leaseMillis(arguments[2])
         takesLease = arguments.count == 3 || !arguments[arguments.count - 1].spells("nolease")
         let count = arguments.count - (takesLease ? 0 : 1)
         refreshes = count == 4 && arguments[3].spells("refresh")
@@ -212,6 +216,17 @@ package enum Leases {
             shard.observation.leases.voidAll(in: call.database.number, matching: patterns)
         }
         reply.ok()
+    }
+
+    /// LEASE.EXTEND key token lease-ms
+    static func extend(_ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter)
+        throws(CommandError)
+    {
+        let token = try call.integer(at: 2)
+        let millis = try LeaseRequest.leaseMillis(call.arguments[3]) + Int64(call.lateMillis)
+        let isHeld = shard.observation.leases.extend(
+            call.leaseName, token: token, millis: millis, at: call.now.rawValue)
+        reply.integer(isHeld ? 1 : 0)
     }
 
     /// LEASE.RELEASE key token

@@ -51,7 +51,7 @@ extension Shard {
     /// A write voids the lease even if it changes nothing: DEL or `SET XX` of a missing key says that the database has changed.
     private mutating func voidLeases(_ call: borrowing Call) {
         switch call.command {
-        case .leaseSet, .leaseRelease: return
+        case .leaseSet, .leaseExtend, .leaseRelease: return
         case .mcalter, .mcstore:
             if (try? ItemOperation(call))?.isRetrieval ?? true { return }
         default: break

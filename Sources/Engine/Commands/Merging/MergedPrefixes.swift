@@ -62,7 +62,7 @@ enum MergedWrite {
             self =
                 isRefusedStore || arguments[2].spells("delete") || arguments[2].spells("md")
                 ? .removal : .expiry
-        case .leaseRelease: self = .regional
+        case .leaseExtend, .leaseRelease: self = .regional
         default: return nil
         }
     }

@@ -35,7 +35,7 @@ public enum CommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case leaseVoid
     case mcread, mcalter, mcstore, mcflush, mcstats
     // Leases and hot keys
-    case leaseGet, leaseSet, leaseRelease, hotkeys
+    case leaseGet, leaseSet, leaseExtend, leaseRelease, hotkeys
     // Access control
     case acl
     // Scripts

@@ -115,7 +115,7 @@ extension Template {
     /// The commands that no run sends, and why.
     static let excused: [(commands: [CommandID], reason: String)] = [
         (
-            [.leaseRelease, .leaseVoid], "they end a lease as LEASE.SET and DEL do"
+            [.leaseExtend, .leaseRelease, .leaseVoid], "they move or end a lease as LEASE.SET and DEL do"
         ),
         (
             [.mcstore, .mcflush, .mcstats],

@@ -23,6 +23,13 @@ extension CommandTable {
         )
         .runs(Leases.set)
         CommandSpec(
+            .leaseExtend, "lease.extend", 4, [.write, .fast], .string, since: "0.9.0", propagates: .value
+        )
+        .summary("Keeps a lease from expiring while its holder loads the key.", "O(1)")
+        .keys(.at(1, [.readWrite, .update]))
+        .arguments(.key(), .integer("token"), .integer("lease-ms"))
+        .runs(Leases.extend)
+        CommandSpec(
             .leaseRelease, "lease.release", 3, [.write, .fast], .string, since: "0.1.0", propagates: .value
         )
         .summary("Gives up a lease, so that another client can load the key.", "O(1)")
