@@ -96,9 +96,9 @@ class Load:
         """The state, and the value unless this caller is to load it."""
         if self._is_released:
             return None, None
-        lost_before = lost_replies.get()
+        lost_before, lease_millis = lost_replies.get(), self.server.renewer.lease_millis
         # A lease whose token never arrives is voided. At worst, another's load is not stored.
-        reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, *options, if_lost=voiding)
+        reply = self.server.attempt("LEASE.GET", self.key, lease_millis, *options, if_lost=voiding)
         state, payload, token = reply or (None, None, None)
         # A client with `decode_responses` gives strings.
         if isinstance(state, str):
@@ -112,10 +112,19 @@ class Load:
         if self._loop_thread is not None:
             _coroutine_loads[self.key] = (self, {self._loop_thread, threading.get_ident()})
         self.has_old_value, self.token = state == b"refresh", token
+        # No server accepts the token 0, so there is nothing to renew.
+        if token and not self.server.keep((self.key, token), lease_millis):
+            self._give_back(token)
+            return self._ask(*options, may_repeat=may_repeat)
         # `release` sets its flag and then reads the token, so at least one thread sees both. Releasing twice is harmless.
         if self._is_released:
             self.release()
         return state, None
+
+    def _give_back(self, token: int) -> None:
+        """The loader has not begun, so it misses no invalidation if it gets another lease."""
+        self.server.insist("LEASE.RELEASE", self.key, token)
+        self._forget_lease(token)
 
     def _blocks_loader(self) -> bool:
         """Whether this caller would sleep on a thread that the key's loader needs."""
@@ -124,7 +133,7 @@ class Load:
 
     def _is_shard_down(self) -> bool:
         """A proxy with --miss-after-ms answers `busy` for a shard that it cannot reach, also to PEEK, which a node never does."""
-        reply = self.server.attempt("LEASE.GET", self.key, self.server.lease_millis, "PEEK")
+        reply = self.server.attempt("LEASE.GET", self.key, self.server.renewer.lease_millis, "PEEK")
         if not reply or reply[0] not in (b"busy", "busy"):
             return False
         self.server.recovery.deliver(voiding(self.key))
@@ -172,10 +181,11 @@ class Load:
             return False
         if not self.server.attempt("LEASE.SET", self.key, token, payload, *terms.arguments()):
             return False
-        self._forget_lease()
+        self._forget_lease(token)
         return True
 
-    def _forget_lease(self) -> None:
+    def _forget_lease(self, token: int) -> None:
+        self.server.renewer.drop((self.key, token))
         self.token = None
         if _coroutine_loads.get(self.key, (None,))[0] is self:
             _coroutine_loads.pop(self.key, None)
@@ -197,7 +207,7 @@ class Load:
         self._is_released = True
         if (token := self.token) is None:
             return
-        self._forget_lease()
+        self._forget_lease(token)
         try:
             if self._waits_since is not None:
                 self._stop_waiters(UNCACHED_MILLIS, "NX")

@@ -9,7 +9,10 @@ from typing import Any
 import redis
 
 from . import cluster as clusters
+from . import plain_redis
+from .invalidations import Invalidation, Invalidations
 from .recovery import Command, Recovery
+from .renewal import Renewer
 
 # How many replies this thread or task has lost.
 lost_replies = contextvars.ContextVar("coronet_lost_replies", default=0)
@@ -29,14 +32,19 @@ class Client(redis.Redis):
 class Link:
     """Shared between the threads of one process; connects on first use."""
 
-    def __init__(self, connect: Callable[[], Any], is_cluster: bool, lease_seconds: float) -> None:
+    def __init__(
+        self, connect: Callable[[], Any], invalidate: Callable[[Invalidation], None], is_cluster: bool, lease_seconds: float,
+        wait_seconds: float,
+    ) -> None:
         self._connect, self._is_cluster = connect, is_cluster
         self.recovery = Recovery(self.send, self._node_name, lease_seconds)
+        self.renewer = Renewer(connect, is_cluster, lease_seconds, wait_seconds)
+        self.invalidations = Invalidations(invalidate)
         self._client: Any = None
         self._lock = threading.Lock()
 
     def with_own_client(self) -> "Link":
-        """The copy shares `recovery`, whose threads keep using this link's client."""
+        """The copy shares the background threads, none of which uses the copy's client."""
         link = copy.copy(self)
         link._client = None
         return link
@@ -61,8 +69,11 @@ class Link:
     def send(self, words: Command) -> Any:
         """The reply to a command on one key."""
         client = self._client or self.client
-        if not self._is_cluster:
-            # With `cache_config`, older versions of redis-py refuse a cacheable read without `keys`. Hits save the argument's cost.
-            return client.execute_command(*words) if words[0] == "LEASE.GET" else client.execute_command(*words, keys=words[1:2])
-        # With a named node, redis-py follows redirections but does not retry, which would multiply a time-out.
-        return client.execute_command(*words, target_nodes=clusters.node_of(client, words[1]))
+        try:
+            if not self._is_cluster:
+                # With `cache_config`, older versions of redis-py refuse a cacheable read without `keys`. Hits save the argument's cost.
+                return client.execute_command(*words) if words[0] == "LEASE.GET" else client.execute_command(*words, keys=words[1:2])
+            # With a named node, redis-py follows redirections but does not retry, which would multiply a time-out.
+            return client.execute_command(*words, target_nodes=clusters.node_of(client, words[1]))
+        except redis.ResponseError as error:
+            return plain_redis.answer(self.send, words, error)

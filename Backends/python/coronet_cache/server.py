@@ -13,7 +13,7 @@ import redis
 from . import cluster as clusters
 from .link import Client, Link
 from .recovery import CACHE_ERRORS, Command, Recovery, is_stall, logger
-from .terms import millis
+from .renewal import Lease, Renewer
 
 INVALIDATION_ATTEMPTS = 3
 INVALIDATION_PAUSE_SECONDS = 0.1
@@ -31,8 +31,6 @@ class Server:
         if not 0 < lease <= 3600 or wait < 0:
             raise ValueError("lease must be above 0 and at most 3600 seconds, and wait must not be negative")
         self.is_cluster, self.wait, self._lease = cluster, wait, lease
-        # Encoded once, since every hit sends it.
-        self.lease_millis = b"%d" % millis(lease)
         self._options = options
         self._links: dict[object, Link] = {}
         self._origin: Server | None = None
@@ -53,7 +51,9 @@ class Server:
         return self._links.get(runtime) or self._links.setdefault(runtime, self._new_link())
 
     def _new_link(self) -> Link:
-        return Link(self._connect, self.is_cluster, self._lease) if self._origin is None else self._origin._link.with_own_client()
+        if self._origin is not None:
+            return self._origin._link.with_own_client()
+        return Link(self._connect, lambda pending: self.invalidate(pending[0], soft=pending[1]), self.is_cluster, self._lease, self.wait)
 
     @property
     def client(self) -> Any:
@@ -63,6 +63,10 @@ class Server:
     def recovery(self) -> Recovery:
         return self._link.recovery
 
+    @property
+    def renewer(self) -> Renewer:
+        return self._link.renewer
+
     def _connect(self) -> Any:
         if self.is_cluster:
             return clusters.connect(self.urls, self._options)
@@ -70,10 +74,11 @@ class Server:
         pool_class = options.pop("pool_class", redis.ConnectionPool)
         return Client(connection_pool=pool_class.from_url(self.urls[0], **options))
 
-    def attempt(self, *words: Any, if_lost: Callable[[str], Command] | None = None) -> Any:
+    def attempt(self, *words: Any, if_lost: Callable[[str], Command] | None = None, may_be_refused: bool = False) -> Any:
         """The reply to a command on one key that the application can do without. A failure is logged, and gives None.
 
         If the server may have run the command although no reply came, the command `if_lost(key)` is sent in the background.
+        With `may_be_refused`, an error reply is returned and not logged.
         """
         link = self._link
         if link.recovery.is_suspended(words[1]):
@@ -82,6 +87,8 @@ class Server:
         try:
             return link.send(words)
         except CACHE_ERRORS as error:
+            if may_be_refused and isinstance(error, redis.ResponseError):
+                return error
             logger.warning("%s failed: %s", words[0], error)
             if is_stall(error, began):
                 self.recovery.suspend(words[1])
@@ -102,6 +109,24 @@ class Server:
         finally:
             if not is_done:
                 self.recovery.deliver(words)
+
+    def keep(self, lease: Lease, granted_millis: bytes) -> bool:
+        """Has the lease renewed until `renewer.drop`. False if the server turns out not to renew it, and a longer one is to be had."""
+        renewer = self.renewer
+        renewer.hold(lease)
+        if renewer.is_accepted or (reply := self.attempt("LEASE.EXTEND", *lease, renewer.short_millis, may_be_refused=True)) is None:
+            return True
+        renewer.note_reply(reply)
+        return not isinstance(reply, Exception) or granted_millis == renewer.long_millis
+
+    def invalidate_eventually(self, tags: tuple[str, ...], *, soft: bool) -> None:
+        """Repeats a failed invalidation in the background. Raises only if too many are being repeated."""
+        try:
+            self.invalidate(tags, soft=soft)
+        except CACHE_ERRORS:
+            if not self._link.invalidations.repeat((tags, soft)):
+                raise
+            logger.exception("the tags %s were not invalidated, which is repeated until it succeeds", list(tags))
 
     def invalidate(self, tags: tuple[str, ...], *, soft: bool) -> None:
         """Raises if some shard may still serve the keys."""

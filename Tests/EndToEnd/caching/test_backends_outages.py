@@ -20,7 +20,7 @@ from support.proxy import Proxy
 from support.waiting import wait_for
 
 # A lease that is left behind outlasts the test.
-PATIENT = {"lease": 600, "wait": 600}
+PATIENT = {"lease": 600, "wait": 1800}
 # In a cluster of two primaries, these belong to the first and the second.
 FIRST, SECOND = "{b}", "{a}"
 

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Iterable
 from typing import Any
 
+import redis
 from asgiref.sync import sync_to_async
 from django.core.cache.backends.base import DEFAULT_TIMEOUT
 from django.core.cache.backends.redis import RedisCache, RedisCacheClient
@@ -13,7 +14,6 @@ from django.core.exceptions import SynchronousOnlyOperation
 from django.db import transaction
 
 from ..leases import Running
-from ..recovery import CACHE_ERRORS, logger
 from ..server import UNLIMITED, Server
 from ..terms import Tags, Terms, tag_names
 from .move import Move
@@ -66,10 +66,18 @@ class _Client(RedisCacheClient):
         return {key: self.serializer.loads(payload) for key, payload in zip(keys, payloads, strict=True) if payload is not None}
 
     def set_many(self, data: dict[str, Any], timeout: int | None) -> None:
-        # A transaction could not span the slots of a cluster.
-        pipeline = self.server.client.pipeline(transaction=False)
-        for key, value in data.items():
-            payload = self.serializer.dumps(value)
+        payloads = {key: self.serializer.dumps(value) for key, value in data.items()}
+        try:
+            self._set_all(payloads, timeout, is_atomic=not self.server.is_cluster)
+        except redis.ResponseError as error:
+            # The proxy refuses a transaction that spans slots, and runs none of it.
+            if "hash to the same slot" not in str(error):
+                raise
+            self._set_all(payloads, timeout, is_atomic=False)
+
+    def _set_all(self, payloads: dict[str, Any], timeout: int | None, *, is_atomic: bool) -> None:
+        pipeline = self.server.client.pipeline(transaction=is_atomic)
+        for key, payload in payloads.items():
             if timeout == 0:
                 pipeline.delete(key)
             else:
@@ -178,18 +186,11 @@ class CoronetCache(RedisCache):
     def invalidate_tags(self, *tags: Tags, soft: bool = False, using: str | None = None) -> None:
         """Removes the values that have one of the tags, or with `soft` marks them stale, once the database `using` has committed.
 
-        A failure raises. After an `atomic` block it is logged instead, since Django would skip the block's later callbacks.
+        A failure raises. After an `atomic` block it is repeated in the background instead, since Django would skip the later callbacks.
         """
         names, server, database = self._tag_names(tags), self._cache.server, transaction.get_connection(using)
-
-        def after_commit() -> None:
-            try:
-                server.invalidate(names, soft=soft)
-            except CACHE_ERRORS:
-                logger.exception("the transaction has committed, but the tags %s were not invalidated", list(names))
-
         if database.in_atomic_block:
-            transaction.on_commit(after_commit, using)
+            transaction.on_commit(lambda: server.invalidate_eventually(names, soft=soft), using)
         elif database.connection is None:
             server.invalidate(names, soft=soft)
         else:

@@ -17,11 +17,15 @@ module Coronet
 
     def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
 
+    def logger
+      ActiveSupport::Cache::Store.logger || (::ActiveRecord::Base.logger if defined?(::ActiveRecord::Base)) || ::Logger.new($stderr)
+    end
+
     # A time-out of connecting has no class of its own.
-    def timeout?(error) = error.class.name.to_s.end_with?("TimeoutError") || error.message.match?(/timed out|timeout/i)
+    def timeout?(error) = error.class.name.to_s.end_with?("TimeoutError") || error.message.b.match?(/timed out|timeout/i)
 
     # The node has answered with an error, and would do so again.
-    def rejected?(error) = error.is_a?(::Redis::CommandError) && !error.message.match?(PROXY_WITHOUT_REPLY)
+    def rejected?(error) = error.is_a?(::Redis::CommandError) && !error.message.b.match?(PROXY_WITHOUT_REPLY)
 
     # The node may have run the command, or may still run it.
     def reply_lost?(error)

@@ -69,16 +69,7 @@ module Coronet
     def fetch_batch(load, names, options)
       copy = twin(load, load)
       load.start([]) if options[:force]
-      loaded = {}
-      values = stock(:fetch_multi).bind_call(copy, *names, options) do |name|
-        key = load.missing.delete(name)
-        if load.renewal_due?
-          stock(:write_multi).bind_call(copy, loaded, options) unless loaded.empty?
-          loaded = {}
-          load.renew([key, *load.missing.values])
-        end
-        loaded[name] = load.run(key) { yield name }
-      end
+      values = stock(:fetch_multi).bind_call(copy, *names, options) { |name| load.run(load.missing.delete(name)) { yield name } }
       values.tap { load.finish }
     end
 

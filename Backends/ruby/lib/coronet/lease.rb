@@ -34,6 +34,15 @@ module Coronet
         lost = {}
         replies = link.call_all(leases.map { |lease| lease.request(refresh) }) { |index| lost[index] = true }
         leases.each_with_index { |lease, index| lease.receive(replies[index], lost[index]) }
+        keep_all(link, leases, refresh:)
+      end
+
+      # Has the leases renewed, or replaces them with longer ones. Their loaders have not begun, so they miss no invalidation.
+      def keep_all(link, leases, refresh: false)
+        return if (short = link.renewer.keep(leases)).empty?
+
+        give_back_all(link, short)
+        ask_all(link, short, refresh:)
       end
 
       # A loader in a batch can need another key of that batch. The batch then leaves the key to it.
@@ -75,6 +84,8 @@ module Coronet
 
     # `key` is nil if the store has no client yet, and none can be made. Such a lease asks nothing.
     attr_reader :key, :state, :payload, :token, :asked
+    # The time for which the lease was asked, as a word of the command.
+    attr_reader :millis
     # This caller has waited for another's load.
     attr_accessor :waited
     # The lease belongs to a batch, and its own loader is not the one that is running.
@@ -99,12 +110,14 @@ module Coronet
       Lease.take_over(@link, [self]) unless Lease.held.empty?
       lost = false
       receive(@link.call(request(false)) { lost = true }, lost)
+      Lease.keep_all(@link, [self]) if @token
     end
 
     # The command that asks. `receive` must follow.
     def request(refresh)
       @asking = @asked = true
-      refresh || @rejected ? [GET, @key, @link.lease_millis, "REFRESH"] : [GET, @key, @link.lease_millis]
+      @millis = @link.renewer.lease_millis
+      refresh || @rejected ? [GET, @key, @millis, "REFRESH"] : [GET, @key, @millis]
     end
 
     # `lost` says that the server may have granted a lease in a reply that has not arrived.
@@ -147,6 +160,7 @@ module Coronet
     # `reply` is that of the command that has ended the lease, or nil if there is none.
     def ended(reply)
       @held.delete(@key) if @held && @held[@key].equal?(self)
+      @link.renewer.drop(self) if token
       @link.defer(surrender) if token && reply.nil?
       void if @asking && token.nil?
       @token = @asking = nil

@@ -6,20 +6,22 @@ module Coronet
   class Link
     # Errors of the background threads beyond these are not reported.
     LATE_REPORTS_MAX = 64
+    # A batch of these stands for Rails's MGET or MSET, which is atomic.
+    ATOMIC_COMMANDS = %w[lease.get lease.set tag.set set].freeze
 
     # The commands that end leases are worth repeating for this long.
     attr_reader :lease_seconds
-    # The time of a lease, as a word of a command.
-    attr_reader :lease_millis
     # For how long a caller waits for the loads of others.
     attr_reader :wait_seconds
+    attr_reader :renewer, :invalidations
 
     # `redis` returns the store's client or pool, and `foreign` says that the application's code makes the clients. With `patient`,
     # the client may repeat a command that has timed out. The block gets the name of a command and its error.
     def initialize(redis, lease_seconds, wait_seconds, foreign:, patient:, &reporter)
       @source = redis
       @lease_seconds = lease_seconds
-      @lease_millis = (lease_seconds * 1000).ceil.to_s.b.freeze
+      @renewer = Renewer.new(self, lease_seconds, wait_seconds)
+      @invalidations = Invalidations.new(self)
       @wait_seconds = wait_seconds
       @foreign = foreign
       @patient = patient
@@ -27,7 +29,7 @@ module Coronet
       @lock = Mutex.new
       @recoveries = []
       @late_reports = []
-      @kind = @sample = @bare = @prefixed = nil
+      @kind = @sample = @bare = @prefixed = @proxy = nil
     end
 
     # The reply, or nil if the cache fails. The second word is the key. With `pipeline`, a list of commands that begins with
@@ -95,7 +97,7 @@ module Coronet
       with_client do |client|
         next Cluster.call_primaries(client, words) if @kind == :cluster
 
-        (@kind == :distributed ? client.nodes : [client]).each { |node| transmit(node, words, nil) }
+        servers(client).each { |node| transmit(node, words, nil) }
       end
     end
 
@@ -136,6 +138,10 @@ module Coronet
     def sample = @sample || with_client { |client| client }
 
     def node_for(client, key) = @kind == :distributed ? client.node_for(key) : client
+    def servers(client) = @kind == :distributed ? client.nodes : [client]
+
+    # The application's code makes the clients.
+    def foreign? = @foreign
 
     def report(command, error) = @reporter.call(command, error)
 
@@ -203,9 +209,27 @@ module Coronet
 
     # After a fork, redis-rb 4 refuses the first command on each inherited connection, without sending it.
     def transmit(node, words, pipeline)
-      pipeline ? Pipeline.call(node, pipeline) : node.call(*words)
+      return node.call(*words) unless pipeline
+
+      pipeline.zip(transmit_batch(node, pipeline)).map do |command, reply|
+        reply.is_a?(::Redis::CommandError) ? PlainRedis.answer(node, command, reply) : reply
+      end
     rescue ::Redis::InheritedError
       retry
+    rescue ::Redis::CommandError => e
+      raise if pipeline
+
+      PlainRedis.answer(node, words, e).tap { |reply| raise e if reply.equal?(e) }
+    end
+
+    # A proxy refuses a transaction that spans slots. If one command is refused, the others are still to run.
+    def transmit_batch(node, commands)
+      return Pipeline.call(node, commands) if @kind != :single || @proxy || !ATOMIC_COMMANDS.include?(commands[0][0])
+
+      Pipeline.call_atomically(node, commands) do |refusal|
+        @proxy = refusal.message.start_with?("CROSSSLOT")
+        Pipeline.call(node, commands)
+      end
     end
 
     # The error that keeps calls from the key's node.

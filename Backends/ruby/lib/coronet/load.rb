@@ -12,8 +12,6 @@ module Coronet
   class Load < StandIn
     # An entry that is replaced this often between Rails's read and `claim` is loaded without waiting any more.
     REREADS_MAX = 16
-    # A batch renews its leases after this part of their time, so that each loader has nearly all of it.
-    RENEWAL_PART = 0.1
 
     # The key and the options of Rails's last read.
     attr_reader :key, :options
@@ -116,7 +114,6 @@ module Coronet
     # The loaders of these keys are about to run.
     def start(keys)
       @loading = @leases.slice(*keys)
-      @renewed_at = Failure.now
       @stale_reads = Lease.stale_reads
     end
 
@@ -138,23 +135,12 @@ module Coronet
       end
     end
 
-    def renewal_due? = !@forced && Failure.now - @renewed_at > @link.lease_seconds * RENEWAL_PART
-
-    # Takes new leases for keys whose loaders have not begun.
-    def renew(keys)
-      leases = @loading.slice(*keys).values
-      leases.each { |lease| lease.written = false }
-      Lease.give_back_all(@link, leases)
-      Lease.ask_all(@link, leases, refresh: true)
-      @renewed_at = Failure.now
-    end
-
     # Returns the writes that are stored. A value that is built from a stale one is not.
     def store(writes, tags, options)
       return [] unless @stale_reads
       return clean? ? super : del(writes.map(&:key)) && [] if @forced
 
-      # Rails's last write of a batch repeats the keys that were written at a renewal.
+      # A second write of a key would have no lease.
       writes = writes.select { |write| (@seen ||= Set.new).add?(write.key) }
       # A subclass of the store may write more keys after the loaded ones.
       return super(writes, tags, options) if @loading.any? && @loading.each_value.all?(&:written) && clean?

@@ -16,12 +16,32 @@ module Coronet
         OLD_CLIENT ? client.send(:synchronize) { |connection| exchange(connection, commands) } : pipelined(client, commands)
       end
 
+      # Like `call`, as one transaction. Yields the error if the server refuses that, in which case it has run no command.
+      def call_atomically(client, commands)
+        opening, *queued, replies = call(client, [["multi"], *commands, ["exec"]])
+        # Without a transaction, each command has run by itself.
+        return queued if opening.is_a?(Exception)
+        return translate(replies) if replies.is_a?(Array)
+        raise replies unless refused?(replies)
+
+        yield [*queued, replies].grep(Exception).first
+      rescue ::Redis::CommandError => e
+        OLD_CLIENT || OPTIONS.any? || !refused?(e) ? raise : yield(e)
+      end
+
       private
+
+      def refused?(error) = error.message.start_with?("EXECABORT", "CROSSSLOT")
 
       def exchange(connection, commands) = connection.process(commands) { commands.map { connection.read } }
 
       def pipelined(client, commands)
-        replies = client.pipelined(**OPTIONS) { |batch| commands.each { |words| batch.call(*words) } }
+        translate(client.pipelined(**OPTIONS) { |batch| commands.each { |words| batch.call(*words) } })
+      end
+
+      def translate(replies)
+        return replies if OLD_CLIENT
+
         replies.map { |reply| reply.is_a?(::RedisClient::Error) ? ::Redis::CommandError.new(reply.message) : reply }
       end
 

@@ -21,17 +21,19 @@ module Coronet
 
     # Removes the entries that have one of the tags, or with `soft` marks them stale. Inside a transaction of `database` (by default
     # ActiveRecord::Base) that happens when it commits. Raises if some shard may still serve the entries. After a commit
-    # that is logged instead, since Active Record would skip the transaction's later callbacks.
+    # it is repeated in the background instead, since Active Record would skip the later callbacks.
     def invalidate_tags(*tags, soft: false, database: nil, **options)
       raise ArgumentError, "pass the tags as arguments, not as tags:" if options.key?(:tags)
 
       names = tag_names(tags, merged_options(options))
       return if names.empty?
 
-      connection = open_transaction(database)
-      located = @link.locate_all(names) if connection
-      action = -> { instrument(:invalidate_tags, names) { invalidate(located || @link.server_names(names), soft) } }
-      connection ? connection.add_transaction_record(AfterCommit.new { report_failure(names, &action) }) : action.call
+      if (connection = open_transaction(database))
+        located = @link.locate_all(names)
+        connection.add_transaction_record(AfterCommit.new { invalidate_eventually(names, located, soft) })
+      else
+        instrument(:invalidate_tags, names) { invalidate(@link.server_names(names), soft) }
+      end
       nil
     end
 
@@ -65,11 +67,14 @@ module Coronet
       key.start_with?("#{stable}-") ? stable : key
     end
 
-    def report_failure(names)
-      yield
-    rescue StandardError => e
-      message = "CoronetStore: the transaction has committed, but the tags #{names} were not invalidated: #{e.class}: #{e.message}"
-      (logger || ::ActiveRecord::Base.logger || ::Logger.new($stderr)).error(message)
+    # `located` has the names on the server, or is nil if there was no client to ask. Only the application's own clients have prefixes.
+    def invalidate_eventually(names, located, soft)
+      instrument(:invalidate_tags, names) { invalidate(located ||= @link.server_names(names), soft) }
+    rescue *Failure::ALL => e
+      located ||= names unless @link.foreign?
+      raise unless located && @link.invalidations.repeat(invalidation_commands(located, soft))
+
+      Failure.logger.error("CoronetStore: the tags #{names} were not invalidated, which is repeated until it succeeds: #{e.inspect}")
       @error_handler&.call(method: :invalidate_tags, exception: e, returning: nil)
     end
 
@@ -83,14 +88,14 @@ module Coronet
       connection if connection&.current_transaction&.joinable?
     end
 
-    def invalidate(names, soft)
-      # A last word SOFT is the option, unless it is the only word.
+    # A last word SOFT is the option, unless it is the only word.
+    def invalidation_commands(names, soft)
       ambiguous, plain = names.partition { |name| !soft && name.casecmp?("SOFT") }
-      [plain, *ambiguous.map { |name| [name] }].reject(&:empty?).each do |group|
-        @link.with_client do |client|
-          (@link.kind == :distributed ? client.nodes : [client]).each { |node| insist(node, ["TAG.INVALIDATE", *group, *("SOFT" if soft)]) }
-        end
-      end
+      [plain, *ambiguous.map { |name| [name] }].reject(&:empty?).map { |group| ["TAG.INVALIDATE", *group, *("SOFT" if soft)] }
+    end
+
+    def invalidate(names, soft)
+      @link.with_client { |client| @link.servers(client).product(invalidation_commands(names, soft)) { |node, words| insist(node, words) } }
     ensure
       local_cache&.clear
     end

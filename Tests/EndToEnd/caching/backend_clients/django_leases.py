@@ -29,7 +29,7 @@ from django.urls import path
 
 URL, KIND, TIER = sys.argv[1:]
 # A caller that waits for a lease in vain makes the test time out.
-OPTIONS = {"cluster": KIND == "cluster", "lease": 600, "wait": 600, "socket_connect_timeout": 60, "socket_timeout": 60}
+OPTIONS = {"cluster": KIND == "cluster", "lease": 600, "wait": 1800, "socket_connect_timeout": 60, "socket_timeout": 60}
 settings.configure(
     ALLOWED_HOSTS=["testserver"], ROOT_URLCONF=__name__, INSTALLED_APPS=["coronet_cache"], SECRET_KEY="test",
     CACHES={"default": {"BACKEND": "coronet_cache.django.CoronetCache", "LOCATION": URL, "OPTIONS": OPTIONS}},

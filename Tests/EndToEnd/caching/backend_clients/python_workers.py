@@ -19,7 +19,7 @@ from support.freezing import frozen
 
 URL, PID, BEFORE, CHANGES = sys.argv[1], int(sys.argv[2]), sys.argv[3], sys.argv[4].split(",")
 NODE = types.SimpleNamespace(process=types.SimpleNamespace(pid=PID, poll=lambda: None, send_signal=lambda number: os.kill(PID, number)))
-OPTIONS = {"socket_timeout": 0.3, "lease": 600, "wait": 600}
+OPTIONS = {"socket_timeout": 0.3, "lease": 600, "wait": 1800}
 CACHES = [Cache(URL, **OPTIONS), Cache(URL, pool_class=redis.BlockingConnectionPool, max_connections=1, timeout=600, **OPTIONS)]
 
 

@@ -136,14 +136,8 @@ class Checks < Minitest::Test
     assert_raises(ArgumentError) { CACHE.invalidate_tags(tags: ["abc"]) }
   end
 
-  def test_a_failed_invalidation_raises_or_after_a_commit_is_logged_and_later_callbacks_run
-    events = []
-    down = store("redis://127.0.0.1:#{ARGUMENTS[0]}", error_handler: ->(method:, **) { events << method })
-    ActiveRecord::Base.connection.create_table(:orders)
-    order = Class.new(ActiveRecord::Base) { self.table_name = "orders" }
-    order.after_commit { events << :callback }
-    assert_output(nil, /ERROR.*#{@key}/) { order.transaction { down.invalidate_tags(@key) || order.create! } }
-    assert_equal %i[invalidate_tags callback], events.last(2)
+  def test_a_failed_invalidation_raises_outside_a_transaction
+    down = store("redis://127.0.0.1:#{ARGUMENTS[0]}")
     assert_raises(Redis::BaseError) { down.invalidate_tags(@key) }
   end
 

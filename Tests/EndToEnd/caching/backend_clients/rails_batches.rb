@@ -1,14 +1,15 @@
 # frozen_string_literal: true
 
-# Calls with many keys: their round trips, and batches that overlap or take long.
+# Calls with many keys: their round trips, and batches that overlap.
 #
 #   rails_batches.rb URL KIND
 require_relative "rails_store"
 require_relative "rails_wire"
 require "minitest/autorun"
-require "minitest/mock"
 
 CACHE = store(driver: :ruby, error_handler: ->(exception:, **) { abort exception.full_message })
+# A process's first lease takes one more round trip, and so does its first batch behind a proxy.
+CACHE.fetch_multi(*Array.new(20) { SecureRandom.hex }) { "row" }
 
 # What the store promises about batches.
 class Batches < Minitest::Test
@@ -74,23 +75,6 @@ class Batches < Minitest::Test
       end
     end
     assert_equal ["row"] * 4, values.flat_map(&:values)
-  end
-
-  def test_a_slow_batch_stores_as_it_goes_under_new_leases
-    keys = fresh_keys(4)
-    clock = 0
-    stored = []
-    Coronet::Failure.stub(:now, -> { clock }) do
-      CACHE.fetch_multi(*keys) do |key|
-        stored << CACHE.read_multi(*keys).size
-        clock += 500
-        # This ends the leases of the later keys, as the server would at that time.
-        CACHE.delete_multi(keys.drop(keys.index(key) + 1)) unless key == keys.last
-        CACHE.delete(keys[0]) if key == keys.last
-        "row"
-      end
-    end
-    assert_equal [[0, 1, 2, 3], keys.drop(1)], [stored, CACHE.read_multi(*keys).keys]
   end
 
   def test_a_key_of_another_type_does_not_keep_the_rest_out

@@ -59,7 +59,7 @@ class Options < Minitest::Test
   # What the block returns for Rails's store, and then for ours.
   def with_both(**options)
     strict = { error_handler: ->(exception:, **) { flunk exception.full_message } }
-    { redis_cache_store: {}, coronet_store: { lease: 600, wait: 600 } }.map do |kind, own|
+    { redis_cache_store: {}, coronet_store: { lease: 600, wait: 1800 } }.map do |kind, own|
       ADMIN.flushall
       yield ActiveSupport::Cache.lookup_store(kind, url: URL, **PATIENCE, **strict, **own, **options)
     end

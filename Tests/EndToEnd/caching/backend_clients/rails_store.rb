@@ -14,7 +14,7 @@ ActiveSupport::Cache.format_version = 7.1 if RAILS_7
 def store(url = URL, pool: 2, **options)
   location = KIND == "cluster" ? { cluster: url.split(",") } : { url: url.split(",") }
   pooling = RAILS_7 ? { pool: pool && { size: pool, timeout: 60 } } : { pool_size: pool, pool_timeout: pool && 60 }.compact
-  patience = { lease: 600, wait: 600, connect_timeout: 60, read_timeout: 60, write_timeout: 60 }
+  patience = { lease: 600, wait: 1800, connect_timeout: 60, read_timeout: 60, write_timeout: 60 }
   ActiveSupport::Cache.lookup_store(:coronet_store, namespace: "shop", **patience, **pooling, **location, **options)
 end
 

@@ -11,11 +11,15 @@ require "coronet/cluster"
 require "coronet/failure"
 require "coronet/fetching"
 require "coronet/fragments"
+require "coronet/invalidations"
 require "coronet/lease"
 require "coronet/link"
 require "coronet/load"
+require "coronet/own_clients"
 require "coronet/pipeline"
+require "coronet/plain_redis"
 require "coronet/recovery"
+require "coronet/renewer"
 require "coronet/tagging"
 require "coronet/waiting"
 require "coronet/writing"
@@ -42,8 +46,8 @@ module ActiveSupport
         Coronet::Cluster.client(cluster, **self::DEFAULT_REDIS_OPTIONS, **options.except(:url))
       end
 
-      # A loader has `lease` seconds to store its value, and others wait `wait` seconds for it. `cluster` is a list of URLs, in place
-      # of `url`. The other options are the Redis store's.
+      # Others wait `wait` seconds for a loader, which has `lease` seconds on a server that does not renew leases. `cluster` is a list
+      # of URLs, in place of `url`. The other options are the Redis store's.
       def initialize(lease: 30, wait: 10, **options)
         raise ArgumentError, "lease must be above 0 and at most 3600 seconds" unless lease.positive? && lease <= 3600
         raise ArgumentError, "wait must not be negative" if wait.negative?
