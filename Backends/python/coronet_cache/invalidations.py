@@ -80,4 +80,7 @@ class Invalidations:
 
 def _is_exiting() -> bool:
     """Whether only threads like this one keep the process running."""
-    return not any(thread.is_alive() and not thread.daemon and thread.name != _THREAD_NAME for thread in threading.enumerate())
+    # From Python 3.13 on, gevent shows the main thread as alive while Python waits for the others.
+    ended = threading.main_thread() if getattr(threading, "_SHUTTING_DOWN", False) else None
+    others = [thread for thread in threading.enumerate() if thread is not ended and thread.name != _THREAD_NAME]
+    return not any(thread.is_alive() and not thread.daemon for thread in others)

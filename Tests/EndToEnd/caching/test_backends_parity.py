@@ -340,6 +340,33 @@ def test_a_process_delivers_its_invalidations_before_it_exits(start, launch, is_
     assert ask(node, "EXISTS", "price") == 0
 
 
+@pytest.mark.parametrize("framework", ["django"], indirect=True)
+@pytest.mark.parametrize("does_return", [False, True])
+def test_a_gevent_worker_tries_its_invalidations_at_exit_and_then_ends(start, launch, does_return):
+    node = start(SAVING)
+    program = launch(node.port, tuning={"invalidations.EXIT_SECONDS": 600 * does_return}, host=["gevent"])
+    assert program("fetch", "price", "old", None, "tag") == "old"
+    node.stop()
+    assert program("commit", "tag") == ["callback"]
+    program.send("return", None)
+    if does_return:
+        node.start()
+    assert program.process.wait(120) == 0
+    assert ask(node, "EXISTS", "price") == 0 if does_return else "the process exits" in program.log.read_text()
+
+
+def test_an_invalidation_is_repeated_on_a_cluster(launch):
+    with entrance("proxy") as servers:
+        program = launch(servers.nodes[0].port, options={**PATIENT, "cluster": True})
+        assert [program("fetch", key, "old", None, "tag") for key in PAIR] == ["old"] * 2
+        for node in servers.nodes:
+            ask(node, "ACL", "SETUSER", "default", "-tag.invalidate")
+        assert [program("commit", "tag"), program("get_many", PAIR)] == [["callback"], dict.fromkeys(PAIR, "old")]
+        for node in servers.nodes:
+            ask(node, "ACL", "SETUSER", "default", "+tag.invalidate")
+        assert [program("settle"), program("get_many", PAIR)] == [None, {}]
+
+
 def test_an_invalidation_that_cannot_be_kept_raises_or_at_exit_is_logged(start, launch, framework):
     node = start()
     program = launch(node.port, tuning={"invalidations.PENDING_MAX": 1, "invalidations.EXIT_SECONDS": 0})
