@@ -6,7 +6,8 @@
 //       └────────────── confirm, some seconds later ◀── marker in each shard ◀┘
 //
 // An error ends the session, and the next one resumes at the slot's confirmed position, as after kill -9. The trouble of one row
-// or table only widens what is invalidated, and that of one shard leaves a `Gap`.
+// or table only widens what is invalidated, and that of one shard leaves a `Gap`. Migrations are not in the log: they show as a
+// difference between a `TableState` and its digest in the marker.
 //
 //   Changes/    Rules, the pgoutput decoder, and which names a change invalidates. Pure.
 //   Database/   libpq, the checks of the database's setup, and the replication stream
@@ -37,6 +38,11 @@ package struct FollowError: Error, Equatable, CustomStringConvertible {
     var code: String?
 
     init(_ description: String, code: String? = nil) { (self.description, self.code) = (description, code) }
+}
+
+extension String {
+    /// FNV-1a, for values that must be the same in every process.
+    var stableHash: UInt64 { utf8.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 } }
 }
 
 /// A position in the write-ahead log.

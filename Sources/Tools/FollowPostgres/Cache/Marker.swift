@@ -11,17 +11,23 @@ struct Marker: Equatable {
     /// The timeline and the setup's fingerprint. Positions of different histories say nothing about each other.
     let history: String
     let position: LSN
+    /// Empty in a marker of version 0.8.0, which is taken to belong to the catalogs as they are.
+    let catalog: CatalogRecord
 
-    init(history: String, position: LSN) { (self.history, self.position) = (history, position) }
+    init(history: String, position: LSN, catalog: CatalogRecord = CatalogRecord()) {
+        (self.history, self.position, self.catalog) = (history, position, catalog)
+    }
 
     init?(_ reply: Reply) {
         guard case .bulk(let bytes) = reply else { return nil }
         let words = String(decoding: bytes, as: UTF8.self).split(separator: " ")
-        guard words.count == 2, let position = try? LSN(parsing: String(words[1])) else { return nil }
-        self.init(history: String(words[0]), position: position)
+        guard words.count >= 2, let position = try? LSN(parsing: String(words[1])),
+            let catalog = CatalogRecord(words: words.dropFirst(2))
+        else { return nil }
+        self.init(history: String(words[0]), position: position, catalog: catalog)
     }
 
-    var text: String { "\(history) \(position)" }
+    var text: String { ([history, position.description] + catalog.words).joined(separator: " ") }
 
     /// Whether replaying from `start` brings the shard up to date. A marker beyond `end`, the end of the log, was written
     /// before the database was restored from a backup.

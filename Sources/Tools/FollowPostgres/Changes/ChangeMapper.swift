@@ -36,7 +36,8 @@ struct ChangeMapper {
     private(set) var position: LSN
     private(set) var rowCount: UInt64 = 0
     private var bindings: [UInt32: [Binding]] = [:]
-    private var transaction: Change.Transaction?
+    /// The one whose changes are arriving.
+    private(set) var transaction: Change.Transaction?
     /// A transaction becomes visible as a whole, so one sweep of a rule covers all its rows.
     private var swept: Set<Rule> = []
 

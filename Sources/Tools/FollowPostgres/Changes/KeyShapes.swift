@@ -14,6 +14,16 @@ struct KeyShapes {
         }
     }
 
+    /// Learns the types that an earlier follower saw.
+    mutating func learn(from record: CatalogRecord, rules: [Rule]) {
+        for rule in rules {
+            for name in rule.columns {
+                guard let values = record.values(ofTable: rule.table, column: name) else { continue }
+                known[rule.table, default: [:]][name, default: []].insert(values)
+            }
+        }
+    }
+
     /// Nil while the values of one of the rule's columns are unknown.
     func matcher(for rule: Rule) throws -> ((_ key: [UInt8]) -> Bool)? {
         var pieces: [String] = []
@@ -35,18 +45,36 @@ struct KeyShapes {
     /// - Parameter labels: those of an enum.
     static func values(ofType name: String, labels: [String] = []) -> String? {
         guard labels.isEmpty else { return labels.map(literal).joined(separator: "|") }
-        return switch name {
-        case "int2": integers(of: Int16.self)
-        case "int4": integers(of: Int32.self)
-        case "int8": integers(of: Int64.self)
-        case "numeric": #"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?|NaN|-?Infinity"#
-        case "bool": "t|f"
-        case "uuid": "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
-        case "date":
-            "(?:[1-9][0-9]{0,2})?[0-9]{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12][0-9]|3[01])(?: BC)?|-?infinity"
-        default: nil
-        }
+        return valuesByType[name]
     }
+
+    /// A word without spaces for a result of `values(ofType:labels:)`: the type's name, or the escaped labels.
+    static func abbreviation(of values: String) -> String {
+        valuesByType.first { $0.value == values }?.key ?? values
+    }
+
+    /// Nil if the word is no abbreviation.
+    static func values(abbreviated word: String) -> String? {
+        if let values = valuesByType[word] { return values }
+        let isLabels = word.split(separator: "|").allSatisfy { label in
+            let scalars = label.split { #"\u{}"#.contains($0) }.compactMap {
+                UInt32($0, radix: 16).flatMap(Unicode.Scalar.init)
+            }
+            return literal(String(String.UnicodeScalarView(scalars))) == label
+        }
+        return isLabels ? word : nil
+    }
+
+    private static let valuesByType = [
+        "int2": integers(of: Int16.self),
+        "int4": integers(of: Int32.self),
+        "int8": integers(of: Int64.self),
+        "numeric": #"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?|NaN|-?Infinity"#,
+        "bool": "t|f",
+        "uuid": "[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}",
+        "date":
+            "(?:[1-9][0-9]{0,2})?[0-9]{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12][0-9]|3[01])(?: BC)?|-?infinity",
+    ]
 
     /// A number with as many digits as the largest equals that up to some digit, and is smaller there.
     private static func integers<Number: FixedWidthInteger>(of type: Number.Type) -> String {

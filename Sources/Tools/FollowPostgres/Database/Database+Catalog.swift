@@ -25,7 +25,7 @@ extension Database {
                 setup.sources[table] = try source(table)
             } catch {
                 guard ["42", "0A"].contains(error.code?.prefix(2)) else { throw error }
-                // The name is malformed, or its schema is closed to the role.
+                // The name is malformed or not that of a table, or its schema is closed to the role.
                 setup.lookupErrors[table] = error.description
             }
             for member in setup.sources[table]?.tables ?? [] {
@@ -49,6 +49,12 @@ extension Database {
         guard let row = try connection.query(Self.sourceQuery, table, options.publication).first,
             let id = row["id"].flatMap({ UInt32($0) })
         else { return nil }
+        guard row["is_table"] == "t" else {
+            // wrong_object_type.
+            throw FollowError(
+                "The log has no changes of a view, a sequence or a foreign table. Name the tables that hold the rows.",
+                code: "42809")
+        }
         let array = options.rules.flatMap(\.columns).map {
             "\"" + $0.flatMap { $0 == "\"" || $0 == "\\" ? ["\\", $0] : [$0] } + "\""
         }
@@ -86,11 +92,14 @@ extension Database {
             passesKeyOn: row["passes_key"] == "t", tables: tables.values.sorted { $0.name < $1.name },
             columnValues: types.mapValues {
                 KeyShapes.values(ofType: $0[0]["type"] ?? "", labels: $0.compactMap { $0["label"] })
-            })
+            },
+            foreignTables: try connection.query(Self.foreignQuery, String(id)).compactMap { $0["name"] },
+            state: try state(ofTable: id))
     }
 
-    private var publishedSchemas: String {
-        version >= 150_000 ? "pg_publication_namespace" : "(SELECT 0::oid AS pnpubid, 0::oid AS pnnspid)"
+    var publishedSchemas: String {
+        version >= 150_000
+            ? "pg_publication_namespace" : "(SELECT 0::oid AS oid, 0::oid AS pnpubid, 0::oid AS pnnspid)"
     }
 
     private static let serverQuery = """
@@ -107,12 +116,29 @@ extension Database {
 
     private static let sourceQuery = """
         SELECT c.oid AS id, c.oid::regclass AS name, c.relkind = 'p' OR c.relhassubclass AS parent,
+            c.relkind IN ('r', 'p') AS is_table,
             c.relkind = 'p' AND EXISTS (SELECT FROM pg_index WHERE indrelid = c.oid AND indisprimary AND indimmediate
                 AND NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = c.oid AND attnum = ANY (indkey) AND attgenerated <> '')
             ) AS passes_key,
             (SELECT r.oid FROM pg_publication_rel r JOIN pg_publication p ON p.oid = r.prpubid
              WHERE r.prrelid = c.oid AND p.pubname = $2) AS membership
-        FROM pg_class c WHERE c.oid = to_regclass($1) AND c.relkind IN ('r', 'p')
+        FROM pg_class c WHERE c.oid = to_regclass($1)
+        """
+
+    /// `tree` has the table $1 with its partitions and children. `lineage` pairs each with itself and the tables that it is a
+    /// partition of.
+    static let treeAndLineage = """
+        tree(id) AS (
+            SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id
+        ), lineage(id, ancestor) AS (
+            SELECT id, id FROM tree UNION SELECT id, inhparent FROM lineage
+            JOIN pg_class ON oid = ancestor AND relispartition JOIN pg_inherits ON inhrelid = ancestor
+        )
+        """
+
+    private static let foreignQuery = """
+        WITH RECURSIVE \(treeAndLineage)
+        SELECT id::regclass AS name FROM tree JOIN pg_class ON oid = id AND relkind = 'f' ORDER BY id
         """
 
     /// One row for each named column, or for each label of its enum. A domain stands for its base type, and a date has a known form only in the ISO style.
@@ -131,12 +157,7 @@ extension Database {
     /// publications contain a table: by itself, by a table that it is a partition of, by a schema, or with all tables.
     private var tablesQuery: String {
         """
-        WITH RECURSIVE tree(id) AS (
-            SELECT $1::oid UNION SELECT inhrelid FROM pg_inherits JOIN tree ON inhparent = id
-        ), lineage(id, ancestor) AS (
-            SELECT id, id FROM tree UNION SELECT id, inhparent FROM lineage
-            JOIN pg_class ON oid = ancestor AND relispartition JOIN pg_inherits ON inhrelid = ancestor
-        ), entries AS (
+        WITH RECURSIVE \(Self.treeAndLineage), entries AS (
             SELECT id, p.pubname = $2 AS own, p.pubupdate OR p.pubdelete AS updates, id = ancestor AS direct,
                 to_jsonb(r) ->> 'prqual' IS NOT NULL AS filter,
                 (SELECT array_agg(attname) FROM pg_attribute

@@ -106,54 +106,63 @@ extension Setup {
                 "There is no table \(name), which a rule names." + (lookupErrors[name].map { " \($0)" } ?? "")
             return [Problem(reason: reason, effect: .hidesChanges)]
         }
-        return source.tables.flatMap { table -> [Problem] in
-            var problems: [Problem] = []
-            let name = table.name
-            if let column = columns.sorted().first(where: { table.columns[$0]?.generation != .never }) {
-                let reason =
-                    "The table \(name) has no column '\(column)', or it is generated and so not replicated."
-                problems.append(Problem(reason: reason, effect: .hidesNames))
-            }
-            let fixes = identityFixes(table)
-            if table.hasRowFilter || table.hasColumnList && (fixes != [] || table.hidesNamedColumn) {
-                let isSafe = table.hasIdentity && !identityHasUnpublishedColumn(table) || !table.hasColumnList
-                problems.append(
-                    Problem(
-                        reason: "The publication leaves out rows or columns of \(name):",
-                        fixes: isSafe || !table.hasIdentity
-                            ? ["\(alter) DROP TABLE \(table.target); \(alter) ADD TABLE \(table.target);"]
-                            : [],
-                        effect: table.hasRowFilter ? .hidesChanges : .hidesNames))
-            }
-            let reason =
-                isWritableIfPublished(table) || !table.isPublished
-                ? "The replica identity of \(name) does not show the old rows that the rules need"
-                : "PostgreSQL refuses UPDATE and DELETE on \(name), since its replica identity does not fit the publication"
-            if let fixes {
-                if !fixes.isEmpty {
-                    let usesIndex = fixes.contains { $0.hasPrefix("CREATE UNIQUE INDEX") }
-                    let end = usesIndex ? ". Only an index can serve here. \(Self.indexRisk):" : ":"
-                    problems.append(Problem(reason: reason + end, fixes: fixes, effect: .hidesNames))
-                }
-            } else {
-                let advice =
-                    ". REPLICA IDENTITY FULL would make PostgreSQL refuse updates, because of a generated column or the column "
-                    + "list of another publication. It needs a unique index of NOT NULL columns that includes the rules' "
-                    + "columns, and REPLICA IDENTITY USING INDEX. \(Self.indexRisk)."
-                problems.append(
-                    Problem(
-                        reason: reason + advice, effect: .hidesNames,
-                        isTolerated: isWritableIfPublished(table)))
-            }
-            if !table.isLogged {
-                problems.append(
-                    Problem(
-                        reason: "The table \(name) is unlogged. Changing that locks and rewrites it:",
-                        fixes: mayPublish(table) ? ["ALTER TABLE \(name) SET LOGGED;"] : [],
-                        effect: .hidesChanges))
-            }
-            return problems
+        let foreign = source.foreignTables.map {
+            Problem(
+                reason:
+                    "\($0) is a foreign table, whose changes are not in the log. Detach it from \(source.name), or name "
+                    + "the other partitions in the rules.",
+                effect: .hidesChanges)
         }
+        return foreign
+            + source.tables.flatMap { table -> [Problem] in
+                var problems: [Problem] = []
+                let name = table.name
+                if let column = columns.sorted().first(where: { table.columns[$0]?.generation != .never }) {
+                    let reason =
+                        "The table \(name) has no column '\(column)', or it is generated and so not replicated."
+                    problems.append(Problem(reason: reason, effect: .hidesNames))
+                }
+                let fixes = identityFixes(table)
+                if table.hasRowFilter || table.hasColumnList && (fixes != [] || table.hidesNamedColumn) {
+                    let isSafe =
+                        table.hasIdentity && !identityHasUnpublishedColumn(table) || !table.hasColumnList
+                    problems.append(
+                        Problem(
+                            reason: "The publication leaves out rows or columns of \(name):",
+                            fixes: isSafe || !table.hasIdentity
+                                ? ["\(alter) DROP TABLE \(table.target); \(alter) ADD TABLE \(table.target);"]
+                                : [],
+                            effect: table.hasRowFilter ? .hidesChanges : .hidesNames))
+                }
+                let reason =
+                    isWritableIfPublished(table) || !table.isPublished
+                    ? "The replica identity of \(name) does not show the old rows that the rules need"
+                    : "PostgreSQL refuses UPDATE and DELETE on \(name), since its replica identity does not fit the publication"
+                if let fixes {
+                    if !fixes.isEmpty {
+                        let usesIndex = fixes.contains { $0.hasPrefix("CREATE UNIQUE INDEX") }
+                        let end = usesIndex ? ". Only an index can serve here. \(Self.indexRisk):" : ":"
+                        problems.append(Problem(reason: reason + end, fixes: fixes, effect: .hidesNames))
+                    }
+                } else {
+                    let advice =
+                        ". REPLICA IDENTITY FULL would make PostgreSQL refuse updates, because of a generated column or the column "
+                        + "list of another publication. It needs a unique index of NOT NULL columns that includes the rules' "
+                        + "columns, and REPLICA IDENTITY USING INDEX. \(Self.indexRisk)."
+                    problems.append(
+                        Problem(
+                            reason: reason + advice, effect: .hidesNames,
+                            isTolerated: isWritableIfPublished(table)))
+                }
+                if !table.isLogged {
+                    problems.append(
+                        Problem(
+                            reason: "The table \(name) is unlogged. Changing that locks and rewrites it:",
+                            fixes: mayPublish(table) ? ["ALTER TABLE \(name) SET LOGGED;"] : [],
+                            effect: .hidesChanges))
+                }
+                return problems
+            }
     }
 
     /// Since PostgreSQL 18, a publication must carry the generated columns of the identity, and cannot carry virtual ones.

@@ -61,6 +61,9 @@ struct Setup: Equatable {
         var tables: [Table] = []
         /// For each of its columns that a rule names: `KeyShapes.values` of the type.
         var columnValues: [String: String?] = [:]
+        /// Its partitions and children that are foreign tables, quoted for SQL.
+        var foreignTables: [String] = []
+        var state = TableState()
     }
 
     struct Publication: Equatable {
@@ -100,8 +103,6 @@ struct Setup: Equatable {
     func fingerprint(for rules: [Rule]) -> UInt64 {
         let lines = rules.map { "\($0) \(sources[$0.table]?.id ?? 0) \(sources[$0.table]?.membership ?? "")" }
         let blind = blindRules(among: rules).map { "blind \($0)" }
-        let text = (Set(lines + blind).sorted() + [publication?.version ?? ""]).joined(separator: "\n")
-        // FNV-1a, since the value must be the same in every process.
-        return text.utf8.reduce(0xCBF2_9CE4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01B3 }
+        return (Set(lines + blind).sorted() + [publication?.version ?? ""]).joined(separator: "\n").stableHash
     }
 }

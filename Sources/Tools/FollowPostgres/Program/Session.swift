@@ -16,13 +16,17 @@ final class Session {
 
     private let context: FollowContext
     private let database: Database
-    private let setup: Setup
+    /// As last read. The sweeps that it calls for are done or pending.
+    private var setup: Setup
     private let standbys: [PostgresConnection]
     private let stream: PostgresConnection
     private let cache: Cache
     private let history: String
     private var mapper = ChangeMapper(from: LSN(0))
     private var applied = LSN(0)
+    /// `setup` as a marker records it, and the last such record whose sweeps are done.
+    private var catalog = CatalogRecord()
+    private var appliedCatalog = CatalogRecord()
     private var progress = Progress(confirmed: LSN(0))
     private var statusSentAt = SystemClock.monotonic
     private var hasMemoryForMarkers = true
@@ -69,22 +73,30 @@ final class Session {
         try checkpoint()
         while true {
             try applyBatch(withinMillis: pendingSweeps.isEmpty ? 100 : 0)
-            let position = mapper.position
+            // A sweep needs the columns' current types, and covers the migrations so far, such as the new file of a TRUNCATE.
+            if !pendingSweeps.isEmpty { try checkSetup() }
+            let reached = (mapper.position, catalog)
             if !pendingSweeps.isEmpty {
                 // Later changes do not wait for the scan. Their own sweeps come next.
                 try sweep(Array(exchange(&pendingSweeps, with: []))) { try applyBatch(withinMillis: 0) }
             }
-            applied = position
+            (applied, appliedCatalog) = reached
             noteApplied()
             guard SystemClock.monotonic.nanoseconds(since: checkedAt) >= Self.checkpointNanos else {
                 continue
             }
             (checkedAt, checkpoints) = (SystemClock.monotonic, checkpoints + 1)
             try checkpoint()
-            if checkpoints % Self.checkpointsPerSetupCheck == 0 { try checkSetup() }
+            if checkpoints % Self.checkpointsPerSetupCheck == 0 {
+                try checkSetup()
+                let blind = setup.blindRules(among: options.rules)
+                pendingSweeps.formUnion(blind)
+                context.update { $0.unmappedSweeps += UInt64(blind.count) }
+            }
         }
     }
 
+    /// Reads the catalogs, and adds the sweeps for the migrations since the last time.
     private func checkSetup() throws {
         let current = try database.setup()
         context.shapes.withLock { $0.learn(from: current) }
@@ -94,9 +106,16 @@ final class Session {
             throw FollowError("a table has been replaced, or the publication has changed")
         }
         report(problems)
-        let blind = current.blindRules(among: options.rules)
-        pendingSweeps.formUnion(blind)
-        context.update { $0.unmappedSweeps += UInt64(blind.count) }
+        try noteMigrations(since: catalog, current)
+        (setup, catalog) = (current, CatalogRecord(current, rules: options.rules))
+    }
+
+    private func noteMigrations(since record: CatalogRecord, _ current: Setup) throws {
+        let rules = try database.migratedRules(since: record, current)
+        for table in Set(rules.filter { !pendingSweeps.contains($0) }.map(\.table)).sorted() {
+            log.notice("a migration may have changed the rows of \(table)")
+        }
+        pendingSweeps.formUnion(rules)
     }
 
     private func report(_ problems: [Setup.Problem]) {
@@ -154,11 +173,18 @@ final class Session {
         )
         cache.heartbeat = { [unowned self] in try heartbeat() }
         let (start, end) = (Marker(history: history, position: confirmed), try database.progress().end)
-        if try !cache.markers().allSatisfy({ $0?.allowsReplay(from: start, end: end) == true }) {
+        let markers = try cache.markers()
+        try checkSetup()
+        if !markers.allSatisfy({ $0?.allowsReplay(from: start, end: end) == true }) {
             log.notice("the cache may hold values from before \(confirmed)")
-            try waitForStandbys(toReach: confirmed)
-            try sweep(options.rules) {}
+            pendingSweeps.formUnion(options.rules)
         }
+        for record in markers.compactMap({ $0?.catalog }) {
+            context.shapes.withLock { $0.learn(from: record, rules: options.rules) }
+            try noteMigrations(since: record, setup)
+        }
+        if !pendingSweeps.isEmpty { try sweep(Array(exchange(&pendingSweeps, with: []))) {} }
+        appliedCatalog = catalog
         context.beginStreaming(to: cache.primaries)
         log.notice("following the slot \(options.slot) from \(confirmed)")
     }
@@ -172,10 +198,23 @@ final class Session {
                 return
             }
             let (message, rows) = (try StreamMessage(bytes), mapper.rowCount)
-            try mapper.take(message) { try database.rules(of: $0, setup) }
+            var described: [Rule] = []
+            if case .change(.relation(let relation)) = message { described = try rules(of: relation.id) }
+            try mapper.take(message) { _ in described }
             if mapper.rowCount != rows { context.update { $0.rows += 1 } }
             if case .keepalive(_, wantsReply: true) = message { try sendStatus() }
         }
+    }
+
+    /// The rules of a table that the stream describes.
+    private func rules(of table: UInt32) throws -> [Rule] {
+        // The transaction may also have created or attached the table.
+        if let transaction = mapper.transaction { try waitUntilVisible([transaction]) }
+        let rules = try database.rules(of: table, setup)
+        // A new partition is recorded before its rows are applied, or it could be dropped again unnoticed.
+        let isKnown = setup.sources.values.contains { $0.id == table || $0.state.holds(table: table) }
+        if !rules.isEmpty, !isKnown { try checkSetup() }
+        return rules
     }
 
     private func receive(withinMillis millis: Int32) throws -> [UInt8]? {
@@ -192,9 +231,7 @@ final class Session {
         let batch = mapper.takeBatch()
         guard let last = batch.transactions.last else { return }
         // A commit is streamed before it is visible. A reader that missed in between would cache the old row for good.
-        try wait(for: "a commit to become visible; is a synchronous standby down?", heartbeat: heartbeat) {
-            try database.shows(batch.transactions)
-        }
+        try waitUntilVisible(batch.transactions)
         try waitForStandbys(toReach: LSN(last.commit.value + 1))
         try cache.remove(Array(batch.keys))
         try cache.invalidate(tags: Array(batch.tags))
@@ -217,12 +254,9 @@ final class Session {
             log.notice(
                 "invalidating everything of: \(rules.map(\.description).sorted().joined(separator: ", "))")
         }
-        // A migration may have come since the last check, as when it has added a label to an enum.
-        let current = try database.setup()
-        let shapes = context.shapes.withLock { shapes in
-            shapes.learn(from: current)
-            return shapes
-        }
+        // A standby shows the old rows until it has replayed the migration.
+        if !standbys.isEmpty { try waitForStandbys(toReach: database.visiblePosition()) }
+        let shapes = context.shapes.withLock { $0 }
         var keys: [Cache.KeySearch] = []
         for rule in Set(rules) where rule.kind == .key {
             if let matcher = try shapes.matcher(for: rule) {
@@ -235,6 +269,12 @@ final class Session {
         }
         try cache.sweep(tags: rules.filter { $0.kind == .tag }, keys: keys, meanwhile: meanwhile)
         context.update { $0.sweeps += 1 }
+    }
+
+    private func waitUntilVisible(_ transactions: [Change.Transaction]) throws {
+        try wait(for: "a commit to become visible; is a synchronous standby down?", heartbeat: heartbeat) {
+            try database.shows(transactions)
+        }
     }
 
     private func waitForStandbys(toReach position: LSN) throws {
@@ -266,7 +306,7 @@ final class Session {
 
     private func checkpoint() throws {
         if let reason = context.interruption { throw FollowError(reason) }
-        let isStored = try cache.write(Marker(history: history, position: applied))
+        let isStored = try cache.write(Marker(history: history, position: applied, catalog: appliedCatalog))
         if hasMemoryForMarkers, !isStored { log.warning("the cache has no memory to record its position") }
         hasMemoryForMarkers = isStored
         if cache.hasOutrunReplicas, !exchange(&hasWarnedOfReplicas, with: true) {
