@@ -46,12 +46,16 @@ def test_old_and_new_rows_are_invalidated(shop, start):
             ("DELETE FROM products WHERE id = 1", "product:1 category:1"),
             ("BEGIN; DELETE FROM products; ROLLBACK", ""),
             ("BEGIN; SAVEPOINT a; DELETE FROM products; ROLLBACK TO a; DELETE FROM products WHERE id = 30; COMMIT", "product:30"),
-            ("ALTER TABLE products DROP notes, ADD size int; UPDATE products SET size = 1 WHERE id = 2", "product:2 category:20"),
+            ("UPDATE products SET cents = 1 WHERE id = 2", "product:2 category:20"),
             ("TRUNCATE products", " ".join(EVERYTHING)),
         ]:
             assert shop.invalidated(cache, NAMES, sql) == set(expected.split()), sql
         assert (follower.metric("sweeps_total"), follower.metric("streaming")) == (2, 1)
         assert follower.metric("rows_total") >= follower.metric("tags_invalidated_total") == 7
+        shop.run("ALTER TABLE products DROP notes, ADD size int")
+        shop.await_catalog_check(lambda *command: ask(cache, *command))
+        assert shop.invalidated(cache, NAMES, "INSERT INTO products (id, category_id, size) VALUES (2, 20, 1)") == {
+            "product:2", "category:20"}
         alerts = (settings.ROOT / "tuning/monitoring/alerts.yml").read_text()
         assert [follower.metric(name) >= 0 for name in re.findall(r"coronet_postgres_(\w+)", alerts)] == [True, True]
         follower.wait_for_log("fills the database's disk")

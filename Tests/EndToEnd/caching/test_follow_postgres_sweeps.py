@@ -199,6 +199,8 @@ def test_a_follower_that_has_never_seen_a_column_deletes_nothing_for_its_rule_an
         follower.kill()
         wait_for(lambda: shop.slot("active") == "f")
         shop.run("ALTER TABLE users RENAME id TO number")
+        # The marker would tell it the column's type.
+        ask(cache, "FLUSHALL")
         follower.start()
         assert shop.invalidated(cache, ["user:7:cart"], "TRUNCATE users") == set()
         follower.wait_for_log("the keys of 'key users=user:{id}' are not deleted")

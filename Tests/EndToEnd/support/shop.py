@@ -3,6 +3,7 @@
 import itertools
 
 from .postgres import Follower
+from .replication import ask
 from .waiting import wait_for
 
 SCHEMA = """
@@ -14,6 +15,12 @@ SCHEMA = """
 """
 RULES = ["--key", "products=product:{id}", "--tag", "products=category:{category_id}"]
 numbers = itertools.count()
+
+
+def wait_for_marker(cache):
+    """Returns the marker's key. A follower that is killed before it has written one sweeps everything at its next start."""
+    [key] = wait_for(lambda: ask(cache, "KEYS", "coronet:postgres:*"), "the follower writes no marker", 60)
+    return key
 
 
 class Shop:
@@ -44,6 +51,12 @@ class Shop:
         [[end]] = self.run("SELECT pg_current_wal_lsn()")
         query = f"SELECT FROM pg_stat_replication JOIN pg_replication_slots ON pid = active_pid WHERE slot_name = '{self.name}'"
         wait_for(lambda: self.run(f"{query} AND write_lsn >= '{end}'"), "a sweep does not end", 120)
+
+    def await_catalog_check(self, ask_cache):
+        """Returns when every earlier migration has been swept. Any sweep reads the catalogs first, which saves waiting for the timer."""
+        self.run("TRUNCATE barriers")
+        self.settle(ask_cache)
+        self.await_sweeps()
 
     def invalidated(self, cache, names, *statements, may_sweep=False):
         """Caches the names (those with `category:` as tags), runs the statements, and returns the names that are gone."""
