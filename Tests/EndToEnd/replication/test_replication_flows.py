@@ -34,6 +34,17 @@ def wait_for_connections(replica, count):
     wait_for(lambda: len(received(replica)) == count, f"the link does not get {count} connections", seconds=60)
 
 
+def use_every_connection(primary, replica):
+    """A replica lists a connection before the primary has admitted it. Until then the others carry everything."""
+    def is_spread():
+        ask(primary, "SET", "spread", bytes(300_000))
+        return min(received(replica)) > 0
+
+    wait_for(is_spread, "a connection carries nothing", seconds=60)
+    ask(primary, "DEL", "spread")
+    assert_copies(primary, replica)
+
+
 def linked(start, primary_cores=2, replica_cores=2, primary=(), replica=()):
     first = start(with_cores(primary_cores, **BACKLOG, **dict(primary)))
     second = follow(start(with_cores(replica_cores, **BACKLOG, **dict(replica))), first)
@@ -181,7 +192,7 @@ def test_a_promotion_keeps_exactly_what_lies_before_the_first_gap(start):
         follow(replica, relay)
         wait_for_connections(replica, 2)
         follow(other, replica)
-        assert_copies(primary, replica)
+        use_every_connection(primary, replica)
         relay.hold()
         for number in range(100):
             writer.ask("SET", f"key:{number}", bytes(20_000))
@@ -202,6 +213,7 @@ def test_one_stalled_connection_runs_into_the_timeout(start):
     with Relay(primary) as relay:
         follow(replica, relay)
         wait_for_connections(replica, 2)
+        use_every_connection(primary, replica)
         relay.hold()
         fill(primary, 100, size=20_000)
         ask(replica, "CONFIG", "SET", "repl-timeout", 2)
