@@ -17,7 +17,8 @@ public struct CachePolicy: Sendable {
     public var staleOnError: Duration
     /// The beta of XFetch, which reloads a busy key shortly before it goes stale. Higher is earlier; 0 is off.
     public var earlyRefresh = 1.0
-    /// The time for one load, up to an hour. Then it is cancelled, and its lease passes to another caller.
+    /// The time for one load, up to an hour. Then it is cancelled, and its lease passes to another caller. The lease of a
+    /// process that has died passes on within 5 seconds.
     public var loadTimeout = Duration.seconds(5)
     /// Calls of `fetch` that this cache runs at once. Further ones queue. This protects the database when the cache is down.
     public var maxConcurrentLoads = 32

@@ -25,7 +25,8 @@ extension LeaseStore {
 
         let lease = Lease(token: .random(in: 1..<1 << 53), isMutex: true)
         let reply = try await ask(
-            Self.script(Self.acquire, key, lease, policy.loadTimeout.milliseconds, dueAt))
+            Self.script(Self.acquire, key, lease, min(policy.loadTimeout, Self.leaseTime).milliseconds, dueAt)
+        )
         switch (try Int(reply: reply.element(0)), try reply.element(1)) {
         case (2, .bytes(let bytes)): return .hit(bytes)
         case (1, .bytes(let bytes)):
@@ -39,6 +40,10 @@ extension LeaseStore {
     static func mutexFulfill(_ key: String, _ lease: Lease, _ bytes: ByteBuffer, milliseconds: Int) -> Request
     {
         script(fulfill, key, lease, bytes, milliseconds)
+    }
+
+    static func mutexExtend(_ key: String, _ lease: Lease, milliseconds: Int) -> Request {
+        script(extend, key, lease, milliseconds)
     }
 
     static func mutexRelease(_ key: String, _ lease: Lease) -> Request { script(release, key, lease) }
@@ -63,6 +68,11 @@ extension LeaseStore {
         if redis.call('GET', KEYS[2]) ~= ARGV[1] then return 0 end
         redis.call('SET', KEYS[1], ARGV[2], 'PX', ARGV[3])
         return redis.call('DEL', KEYS[2])
+        """
+
+    private static let extend = """
+        if redis.call('GET', KEYS[2]) ~= ARGV[1] then return 0 end
+        return redis.call('PEXPIRE', KEYS[2], ARGV[2])
         """
 
     private static let release = """

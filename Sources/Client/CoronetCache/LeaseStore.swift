@@ -60,7 +60,14 @@ final class LeaseStore: Sendable {
     let loadMilliseconds = Atomic(0)
     private let usesMutex = Atomic(false)
     private let isProbed = Atomic(false)
-    private let leaseArguments: [any Argument]
+    /// False once the server has refused to extend a lease, which then has to cover a whole load.
+    private let extendsLeases = Atomic(true)
+    /// The arguments of `LEASE.GET` for such a lease, and for one that is extended.
+    private let longLease: [any Argument]
+    private let shortLease: [any Argument]
+
+    /// How long a process that has died keeps others from loading its key, at most.
+    static let leaseTime = Duration.seconds(5)
 
     init(_ client: CacheClient, _ policy: CachePolicy, _ events: Events) {
         self.client = client
@@ -74,7 +81,45 @@ final class LeaseStore: Sendable {
             lifetime: max(policy.ttl, policy.absentTTL ?? .zero) + lifetime.stale + policy.loadTimeout,
             events: events)
         let beta: [any Argument] = policy.earlyRefresh == 1 ? [] : ["BETA", policy.earlyRefresh]
-        leaseArguments = ([policy.loadTimeout.milliseconds] + beta).map(\.argumentBytes)
+        longLease = ([policy.loadTimeout.milliseconds] + beta).map(\.argumentBytes)
+        shortLease = ([min(policy.loadTimeout, Self.leaseTime).milliseconds] + beta).map(\.argumentBytes)
+    }
+
+    private var leaseArguments: [any Argument] {
+        extendsLeases.load(ordering: .relaxed) ? shortLease : longLease
+    }
+
+    /// Runs a load, and extends its lease for as long as that takes.
+    func holding<Output>(_ lease: Lease, on key: String, _ load: () async throws -> Output) async rethrows
+        -> Output
+    {
+        guard policy.loadTimeout > Self.leaseTime else { return try await load() }
+        let renewal = Task.detached {
+            while true {
+                await pause(Self.leaseTime / 5)
+                guard !Task.isCancelled, await self.extend(key, lease) else { return }
+            }
+        }
+        defer { renewal.cancel() }
+        return try await load()
+    }
+
+    /// False if there is no point in trying again.
+    private func extend(_ key: String, _ lease: Lease) async -> Bool {
+        let milliseconds = Self.leaseTime.milliseconds
+        let request =
+            lease.isMutex
+            ? Self.mutexExtend(key, lease, milliseconds: milliseconds)
+            : Request("LEASE.EXTEND", key: key, [lease.token, milliseconds], effect: .repeatable)
+        do {
+            return try Bool(reply: await ask(request))
+        } catch {
+            events.report(.cacheErrors, error)
+            let isRefused =
+                error.message.hasPrefix("ERR unknown command") || error.message.hasPrefix("NOPERM")
+            if isRefused { extendsLeases.store(false, ordering: .relaxed) }
+            return !isRefused
+        }
     }
 
     func get(_ key: String) async throws(ClientError) -> ByteBuffer? {

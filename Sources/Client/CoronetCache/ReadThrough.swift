@@ -182,7 +182,7 @@ final class ReadThrough: Sendable {
                 absent: lifetime.absent.map { min($0, Self.copyTTL) })
         }
         do {
-            let bytes = try await timed(job)
+            let bytes = try await store.holding(lease, on: job.key) { try await timed(job) }
             if bytes == .absent, lifetime.absent == nil, lease.replacesValue {
                 // The row is gone, and nothing will overwrite its old value.
                 lifetime = Lifetime(fresh: .zero, absent: .milliseconds(1))

@@ -135,10 +135,11 @@ package struct LeaseTable {
         lease(on: name, at: now).flatMap { token > 0 && $0.token == token ? $0 : nil }
     }
 
-    /// Moves the end of a lease to `millis` from now, unless it ends later already. False if the token is no longer valid.
+    /// Moves the end of a lease to `millis` from now. False if the token is no longer valid.
     package mutating func extend(_ name: LeaseName, token: Int64, millis: Int64, at now: Int64) -> Bool {
-        guard let deadline = lease(on: name, token: token, at: now)?.deadline else { return false }
-        leases[name]?.deadline = max(deadline, now + millis)
+        guard lease(on: name, token: token, at: now) != nil else { return false }
+        leases[name]?.deadline = now + millis
+        earliestDeadline = min(earliestDeadline, now + millis)
         return true
     }
 

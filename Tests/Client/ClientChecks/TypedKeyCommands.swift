@@ -65,6 +65,7 @@ func typedLeasesAndTags(_ client: CacheClient) async throws {
     check(
         try await client.leaseSet(
             "l", "v", token: token, ttl: .seconds(600), staleAfter: .seconds(300), tags: ["t"]), is: true)
+    check(try await client.leaseExtend("l", token: token, lease: .seconds(5)), is: false)
     check(try await client.leaseRelease("l", token: token), is: false)
     check(try await client.leaseGet("l", lease: .seconds(600), beta: 0), is: .hit("v"))
     try await client.tagInvalidate(["t", "soft"])

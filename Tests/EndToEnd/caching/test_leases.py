@@ -1,4 +1,4 @@
-"""LEASE.GET, LEASE.SET and LEASE.RELEASE."""
+"""LEASE.GET, LEASE.SET, LEASE.EXTEND and LEASE.RELEASE."""
 
 import contextlib
 import multiprocessing
@@ -75,7 +75,8 @@ def test_bad_arguments_are_refused_and_keep_the_lease(node1):
         for line in [
             "GET k 0", "GET k x", "GET k 3600001", "GET k 1 WAIT", "GET k 1 WAIT -1", "GET k 1 BETA -1", "GET k 1 BETA inf", "GET k 1 A 1",
             "SET k x v PX 1", "SET k T v PX 0", "SET k T v SOFT 0", "SET k T v PX 1 SOFT 2", "SET k T v PX 1 PX 1", "SET k T v PX 9 SOFT",
-            "SET k T v PX 9223372036854775807", "RELEASE k x", "GET k 1 REFRESH WAIT 1",
+            "SET k T v PX 9223372036854775807", "RELEASE k x", "GET k 1 REFRESH WAIT 1", "EXTEND k x 1", "EXTEND k T 0",
+            "EXTEND k T 3600001",
         ]:
             assert client.line("LEASE." + line.replace(" T ", f" {token} ")).startswith(b"-ERR"), line
         assert [client.ask("LEASE.RELEASE", "k", number) for number in (0, token, token)] == [0, 1, 0]
@@ -127,6 +128,21 @@ def test_a_loader_that_dies_is_replaced(node, key):
         assert state == b"load" and token > dead
         assert heir.ask("LEASE.SET", key, dead, "late", "PX", LONG) is None
         assert heir.ask("LEASE.SET", key, token, "v", "PX", LONG) == b"OK"
+
+
+@pytest.mark.parametrize("key", KEYS)
+def test_a_lease_ends_when_its_holder_last_said(start, key):
+    server = start(cores=2)
+    with server.connect() as client:
+        token = client.ask("LEASE.GET", key, 600_000)[2]
+        assert [client.ask("LEASE.EXTEND", key, number, 1_800_000) for number in (0, token + 1, token)] == [0, 0, 1]
+        advance_clocks(1_200_000, server)
+        assert client.ask("LEASE.GET", key, LONG)[0] == b"busy"
+        assert client.ask("LEASE.EXTEND", key, token, 100_000) == 1
+        advance_clocks(200_000, server)
+        assert client.ask("LEASE.EXTEND", key, token, 100_000) == 0
+        token = take(client, key)
+        assert client.pipeline([("DEL", key), ("LEASE.EXTEND", key, token, 100_000)]) == [b":0\r\n"] * 2
 
 
 @pytest.mark.parametrize("key", KEYS)

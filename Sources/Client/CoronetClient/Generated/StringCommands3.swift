@@ -42,6 +42,35 @@ extension CacheClient {
 }
 
 extension Command {
+    /// Keeps a lease from expiring while its holder loads the key. Returns false if the lease has expired or was
+    /// voided.
+    ///
+    /// `LEASE.EXTEND key token lease-ms`
+    public static func leaseExtend(
+        _ key: some KeyArgument,
+        token: Int,
+        lease: Duration,
+    ) -> Self where Response == Bool {
+        var command = CommandWriter("LEASE.EXTEND", .write)
+        command.key(key)
+        command.add(token)
+        command.add(lease)
+        return Self(command.finish())
+    }
+}
+
+extension CacheClient {
+    /// Keeps a lease from expiring while its holder loads the key. Returns false if the lease has expired or was
+    /// voided.
+    ///
+    /// `LEASE.EXTEND key token lease-ms`
+    @discardableResult
+    public func leaseExtend(_ key: some KeyArgument, token: Int, lease: Duration) async throws(ClientError) -> Bool {
+        try await send(Command<Bool>.leaseExtend(key, token: token, lease: lease))
+    }
+}
+
+extension Command {
     /// Gives up a lease, so that another client can load the key.
     ///
     /// `LEASE.RELEASE key token`
