@@ -44,6 +44,7 @@ package struct ReplicationMessage: Sendable {
         case startFeed(ClientID, FeedStart)
         case feedsChanged(on: CoreID, hasPlainFeeds: Bool)
         case replicaLeft(clientID: UInt64)
+        case deletionsJournaled(ClientID)
         case flowGroupOpened(FlowGroup)
         case flowGroupClosed(FlowGroup)
         case snapshotFileRead(SnapshotFileSender, Result<Int, DiskError>)
@@ -118,6 +119,7 @@ extension ReplicationState {
         case .replicaLeft(let clientID):
             coordinator.syncRequests.removeAll { $0.clientID == clientID }
             request(.refreshConditions)
+        case .deletionsJournaled(let client): deletionsJournaled(for: client)
         case .flowGroupOpened(let group):
             isInUse = true
             flowGroups.append(group)

@@ -1,3 +1,4 @@
+import CacheTables
 import Configuration
 import Hooks
 import Journal
@@ -115,6 +116,7 @@ package struct ReplicationState: ~Copyable {
 
     /// Checks the time-outs once a tick. The first call of replication's share of a turn.
     package mutating func tick() {
+        for feed in feeds where feed.owed.debt?.stage == .reclaiming { advanceOwedDeletions(of: feed) }
         guard clock >= nextTick else { return }
         nextTick = clock + Self.tickMillis
         for feed in feeds { checkTimeouts(of: feed) }
@@ -152,6 +154,8 @@ package final class SharedReplication: Sendable {
     /// Changed by the cores that serve replicas, and read by INFO and FAILOVER.
     let lockedRoster = Mutex(ReplicaRoster())
     package let offsets = AcknowledgedOffsets()
+    /// One for each core's shard.
+    let reclaims = Mutex<[ReclaimProgress]>([])
     /// By the client ID of the replica's first connection.
     let flowGroups = Mutex<[UInt64: FlowGroup]>([:])
     /// The journal's offset behind the last request for acknowledgements. No core delays the stream up to there.
@@ -178,7 +182,9 @@ package final class SharedReplication: Sendable {
         lockedRoster.withLock { roster in
             change(&roster)
             let online = roster.replicas.filter { $0.stage.getsStream && !$0.role.isImport }
-            offsets.publish(applied: online.compactMap(\.offset), synced: online.compactMap(\.syncedOffset))
+            offsets.publish(
+                applied: online.compactMap { $0.counted($0.offset) },
+                synced: online.compactMap { $0.counted($0.syncedOffset) })
         }
     }
 

@@ -38,6 +38,14 @@ package struct ReplicaRoster: Sendable {
         package var spooledBytes: Int?
         /// The end of the stream when it connected. There may be no samples of what came before.
         var joined: (offset: Int64, at: Int64) = (0, 0)
+        /// Set if it ignores invalidations by tag: it has those before `covered` as the DELs before `deletions`.
+        var limit: (covered: Int64, deletions: Int64)?
+
+        /// What `offset` or `syncedOffset` counts for when a client waits.
+        package func counted(_ offset: Int64?) -> Int64? {
+            guard let offset, let limit else { return offset }
+            return offset < limit.deletions ? nil : min(offset, limit.covered)
+        }
     }
 
     package private(set) var replicas: [Replica] = []
@@ -69,6 +77,11 @@ package struct ReplicaRoster: Sendable {
         replicas[index].acknowledgedAt = now
         let slowest = replicas.reduce(Int64.max) { min($0, $1.offset ?? 0) }
         if let needed = samples.lastIndex(where: { $0.offset <= slowest }) { samples.removeFirst(needed) }
+    }
+
+    package mutating func count(_ id: UInt64, upTo covered: Int64, withDeletionsUpTo deletions: Int64) {
+        guard let index = replicas.firstIndex(where: { $0.id == id }) else { return }
+        replicas[index].limit = (covered, deletions)
     }
 
     package mutating func noteCatchUp(of id: UInt64, spooledBytes: Int?) {

@@ -123,6 +123,45 @@ def test_replicas_free_the_keys_and_redis_takes_over_without_them(start, peer):
     assert "db5" not in redis.info("keyspace")
 
 
+@pytest.mark.parametrize("peer", [lambda: settings.REDIS, peers.redis8, peers.valkey9], ids=["redis7", "redis8", "valkey9"])
+def test_wait_counts_redis_only_with_the_deletions(start, peer):
+    primary, replica, redis, model = start(cores=2), start(), start(binary=peer()), Model(8, databases=2)
+    with primary.connect(timeout=60) as client:
+        for each in (replica, redis):
+            follow(each, primary)
+        for _ in range(8):
+            model.run(client, 40)
+            assert client.ask("WAIT", 2, 50_000) == 2
+            with redis.connect() as reader:
+                model.check(reader, knows_tags=False)
+        client.pipeline([NO_RECLAIMING, ("SELECT", 5)])
+        store(client, 500, "t")
+        assert client.ask("TAG.INVALIDATE", "t") == b"OK" and client.ask("WAIT", 1, 50_000) == 1
+        wait_for(lambda: redis.info("replication")["slave_repl_offset"] == primary.info("replication")["master_repl_offset"])
+        assert client.ask("WAIT", 2, 100) == 1
+        client.ask(*NO_RECLAIMING[:-1], 1)
+        assert client.ask("WAIT", 2, 50_000) == 2 and "db5" not in redis.info("keyspace")
+
+
+@pytest.mark.parametrize("way", ["full sync", "migrate", "aof after a crash"])
+def test_invalidated_keys_do_not_reach_redis(start, way):
+    node = start({"appendonly": "yes", "appendfsync": "always"}, cores=2)
+    with loaded(node).connect(timeout=60) as client:
+        client.ask(*NO_RECLAIMING)
+        client.pipeline([("TAG.SET", "gone", "v", "TAGS", "t"), ("TAG.SET", "kept", "v", "TAGS", "u"), ("TAG.INVALIDATE", "t")])
+    if way == "aof after a crash":
+        node.kill()
+        loaded(node.start()).stop()
+        redis = loaded(start({"appendonly": "yes", "dir": node.directory}, binary=settings.REDIS))
+    else:
+        redis = start(binary=settings.REDIS)
+        if way == "migrate":
+            assert ask(node, "MIGRATE", "127.0.0.1", redis.port, "", 0, 30_000, "KEYS", "gone", "kept") == b"OK"
+        else:
+            follow(redis, node)
+    assert ask(redis, "MGET", "gone", "kept") == [None, b"v"]
+
+
 def test_a_passive_region_follows_through_a_cut_and_takes_over(start):
     ports, model = [free_port(run=3), free_port(run=3)], Model(7, databases=2)
     with regions.WideArea(ports) as network:

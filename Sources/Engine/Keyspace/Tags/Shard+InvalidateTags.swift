@@ -41,6 +41,11 @@ extension Shard {
         guard !isSoft else { return root.current = .none }
         removeName(of: handle, in: database)
         root.invalidatedAt = UInt32(clamping: snapshot.begun + 1)
+        if databases[database].tags.invalidCount == 0 {
+            databases[database].tags.reclaimed = tagging.progress.begun
+            databases[database].tags.cursor = 0
+        }
+        tagging.progress.begin()
         databases[database].tags.invalidCount += 1
         tagging.invalidCount += 1
     }
@@ -108,6 +113,7 @@ extension Shard {
             while visits < visitsMax, removed < limit, databases[database].tags.invalidCount > 0 {
                 ids.removeAll(keepingCapacity: true)
                 let cursor = databases[database].tags.cursor
+                if cursor == 0 { databases[database].tags.reclaimedAfterPass = tagging.progress.begun }
                 let next = databases[database].table.scan(from: cursor, into: &ids, hasher, arena.addresses)
                 databases[database].tags.cursor = next
                 visits += 1 + ids.count
@@ -119,12 +125,27 @@ extension Shard {
                     expire(id, database)
                     removed += 1
                 }
+                if next == 0 {
+                    databases[database].tags.reclaimed = databases[database].tags.reclaimedAfterPass
+                }
             }
         }
         return removed
     }
 
-    /// The same for all of them, in one pass over the shard.
+    /// Brings `tagging.progress` up to date. Returns whether it has moved.
+    package func reportReclaimed() -> Bool {
+        let reported = tagging.progress.reclaimed
+        var count = tagging.progress.begun
+        guard count > reported else { return false }
+        for database in 0..<databasesUsed where databases[database].tags.invalidCount > 0 {
+            count = min(count, databases[database].tags.reclaimed)
+        }
+        if count > reported { tagging.progress.noteReclaimed(count) }
+        return count > reported
+    }
+
+    /// Removes all invalidated keys, in one pass over the shard.
     package mutating func reclaimAllInvalidatedKeys() {
         // An entry that lies aside keeps its tags without being found, so the walk is bounded.
         var slices =

@@ -18,6 +18,7 @@ package struct TagState {
     package var fence = TagFence()
     /// The sum of the databases' `invalidCount`. While it is 0, a read looks at no record.
     package internal(set) var invalidCount = 0
+    package let progress = ReclaimProgress()
     /// Somebody waits until the invalidated keys are gone, so the slices that reclaim them are longer.
     package var isUrgent = false
     /// The length of the tag list that the entry being stored needs room for.

@@ -68,6 +68,9 @@ struct TagTable {
     /// Invalidated tags that still have keys, and where the search for those goes on.
     var invalidCount = 0
     var cursor: UInt64 = 0
+    /// Counts of the shard's invalidations: so many have no keys left here, and so many will have none when the search ends its pass.
+    var reclaimed = 0
+    var reclaimedAfterPass = 0
 }
 
 extension Entry {

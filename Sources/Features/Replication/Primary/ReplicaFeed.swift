@@ -31,6 +31,7 @@ package final class ReplicaFeed {
     /// Its last send was full, so more is waiting.
     var isBehind = false
     var acknowledgedOffset: Int64 = -1
+    var owed = OwedDeletions()
     /// When it last took a part of the snapshot, or was sent a sign of life.
     var progressAt: Int64
     var overSoftLimitSince: Int64?
@@ -160,7 +161,10 @@ extension ReplicationState {
         )
         (feed.awaitsAck, feed.acknowledgedOffset) = (false, offset)
         feed.group?.acknowledgedOffset.store(offset, ordering: .relaxed)
+        advanceOwedDeletions(of: feed)
+        let owed = ignoresInvalidations(feed) ? feed.owed : nil
         shared.changeRoster { roster in
+            if let owed { roster.count(client, upTo: owed.coveredOffset, withDeletionsUpTo: owed.paidOffset) }
             roster.acknowledge(client, offset: offset, now: now)
             if let synced { roster.acknowledge(client, syncedOffset: min(synced, offset)) }
         }

@@ -106,6 +106,7 @@ package struct CoreState: ~Copyable {
         own.memory.start(with: own.memorySettings(mode, base))
         own.applyKeyGroupSettings(mode, &base)
         if cluster.isOn { prepareCluster() }
+        replication.follow(own.shard.tagging.progress)
         if let region = node.region { prepareRegion(region) }
         tuneCaching()
     }

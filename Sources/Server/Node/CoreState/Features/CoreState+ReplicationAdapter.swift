@@ -32,6 +32,7 @@ extension CoreState {
 
     mutating func runReplicationFeature() {
         guard replication.isInUse else { return }
+        if own.shard.reportReclaimed() { replication.noteReclaimed() }
         withReplication { replication, _ in replication.tick() }
         advancePrimaryLink()
         if base.id == .first { withReplication { $0.coordinate(&$1) } }
