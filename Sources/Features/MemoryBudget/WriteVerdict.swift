@@ -58,7 +58,8 @@ package enum WriteVerdict: Sendable {
         with relief: Relief
     ) {
         let evicts = relief.hasVictims && policy != .noEviction
-        let refusal: WriteVerdict = write.isRefusable && !(write.kind == .slot && isNear) ? .refuse : .go
+        let isLetIn = write.kind == .slot && isNear || write.isExcused && strain != .hopeless
+        let refusal: WriteVerdict = write.isRefusable && !isLetIn ? .refuse : .go
         self =
             switch (strain, write.kind) {
             case (.below, _): .go
@@ -79,6 +80,8 @@ package struct PendingWrite {
     package var bytes: Int
     /// False for one that Redis runs on a full node, for a share of a write that other cores run too, and while a pause forbids eviction.
     package var isRefusable = true
+    /// It comes from another region, and `maxmemory` is passed only by what cannot go before such writes have arrived.
+    package var isExcused = false
     /// The key groups with limits that it adds data to.
     package var groups: [Int] = []
     /// Set if all of that data goes to one group, which can then pay for it with its own keys; and the kind that it has for that.

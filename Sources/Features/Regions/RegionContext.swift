@@ -33,8 +33,9 @@ package final class RegionContext: Sendable {
     /// What every core begins with.
     let firstView: RegionView
     let state: Mutex<State>
-    /// Whether every link has delivered all but the last seconds.
-    let peersAreCurrent = Atomic<Bool>(false)
+    let deliveries = Deliveries()
+    /// The sum of the cores' `TombstonePurge.keptBytes`.
+    let tombstoneBytes = Atomic<Int>(0)
     /// Counts the times that the node's data may have been replaced, so that peers send theirs again.
     let history = Atomic<Int>(0)
 

@@ -1,3 +1,5 @@
+import ClusterProtocol
+
 /// The heartbeats of the links that other regions have opened to this node.
 struct RegionInbox: Sendable {
     /// The latest heartbeat of a sending node.
@@ -6,6 +8,10 @@ struct RegionInbox: Sendable {
         /// -1 during a full sync.
         var lagMillis: Int64
         var heardAtMillis: Int64
+        /// The slots that it writes here.
+        var slots = SlotSet.empty
+        /// By its own clock, which is that of its stamps: all of its earlier writes have arrived.
+        var sentBefore: Int64 = 0
     }
 
     /// A node that has been silent this much longer than the others of its region has been replaced.
@@ -20,7 +26,19 @@ struct RegionInbox: Sendable {
             $0.value.region != hello.from || nowMillis - $0.value.heardAtMillis < Self.replacedMillis
         }
         guard reports.count < Self.reportsMax || reports[hello.node] != nil else { return }
-        reports[hello.node] = Report(region: hello.from, lagMillis: lag, heardAtMillis: nowMillis)
+        reports[hello.node] = Report(
+            region: hello.from, lagMillis: lag, heardAtMillis: nowMillis,
+            slots: hello.slots.isEmpty ? reports[hello.node]?.slots ?? .empty : hello.slots,
+            sentBefore: lag < 0 ? 0 : max(0, max(0, hello.clockMillis) - lag))
+    }
+
+    /// The time before which all of a region's writes to these slots have arrived.
+    func receivedBefore(from region: String, in slots: SlotSet) -> Int64 {
+        var (unheard, time) = (slots, Int64.max)
+        for report in reports.values where report.region == region {
+            (unheard, time) = (unheard.subtracting(report.slots), min(time, report.sentBefore))
+        }
+        return unheard.isEmpty ? time : 0
     }
 
     /// The worst of a region's reports, with the time of the latest.

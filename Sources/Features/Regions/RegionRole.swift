@@ -92,6 +92,7 @@ struct RegionIdentity: Sendable {
 /// `REGION HELLO from to epoch active clock prefixes node lag [first-slot last-slot ...]`
 ///
 /// It opens every connection of a link and is repeated each second. The slots are those that the connection will write.
+/// Between an active and a passive region they are a claim, which only the first one makes.
 package struct RegionHello: Equatable, Sendable {
     var from: String
     var to: String
@@ -131,7 +132,7 @@ extension RegionHello {
     }
 }
 
-/// The reply to a hello: `[history, epoch, active, kind]`.
+/// The reply to a hello: `[history, epoch, active, kind, trait ...]`.
 package struct RegionWelcome: Equatable, Sendable {
     package enum Kind: String, Sendable { case cluster, primary, replica }
 
@@ -139,20 +140,29 @@ package struct RegionWelcome: Equatable, Sendable {
     var history: String
     var role: RegionRole
     var kind: Kind
+    /// The node takes a link's writes between MULTI and EXEC, and REGION.APPLY with CREATE.
+    var takesTransactions = true
+    /// Its `maxmemory-policy` does not let every key go.
+    var keepsKeys: Bool
 
-    init(history: String, role: RegionRole, kind: Kind) {
+    init(history: String, role: RegionRole, kind: Kind, keepsKeys: Bool) {
         self.history = history
         self.role = role
         self.kind = kind
+        self.keepsKeys = keepsKeys
     }
 
-    var words: [String] { [history, "\(role.epoch)", role.active ?? "", kind.rawValue] }
+    var words: [String] {
+        [history, "\(role.epoch)", role.active ?? "", kind.rawValue]
+            + (takesTransactions ? ["transactions"] : []) + (keepsKeys ? ["keeps-keys"] : [])
+    }
 
     init?(_ reply: Reply) {
         guard let words = reply.items?.compactMap(\.string), words.count >= 4,
             let role = RegionRole(epoch: words[1], active: words[2]), let kind = Kind(rawValue: words[3])
         else { return nil }
-        self.init(history: words[0], role: role, kind: kind)
+        self.init(history: words[0], role: role, kind: kind, keepsKeys: words[4...].contains("keeps-keys"))
+        takesTransactions = words[4...].contains("transactions")
     }
 }
 

@@ -58,7 +58,13 @@ extension RegionState {
         let isResharding =
             command == .migrate || command == .restoreAsking || command == .restorePiece || sender.isImporting
         if sender.isInCluster, isResharding { return nil }
-        return writeRefusal ?? (prefixes.isEmpty ? nil : prefixes.refusal(of: command, arguments))
+        return writeRefusal ?? mergeRefusal(of: command, arguments)
+    }
+
+    /// Why a client's or script's write to a merged key is refused.
+    package func mergeRefusal(of command: CommandID, _ arguments: Arguments) -> String? {
+        guard let prefixes = writer?.prefixes, !prefixes.isEmpty else { return nil }
+        return prefixes.refusal(of: command, arguments, refusesDeletions: refusesDeletions)
     }
 
     /// REGION HELLO and REGION ACTIVATE. Replies to those that change nothing.
@@ -124,7 +130,7 @@ extension RegionState {
         member.map {
             RegionWelcome(
                 history: "\($0.runID)-\($0.context.history.load(ordering: .relaxed))", role: view.role,
-                kind: kind)
+                kind: kind, keepsKeys: !evictsAnyKey)
         }
     }
 }

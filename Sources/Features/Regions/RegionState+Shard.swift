@@ -66,7 +66,12 @@ extension RegionState {
             memory.limit > 0
             && memory.used > Thresholds(memory.limit).bytes(atPercent: Thresholds.Percent.tight)
         let (age, now) = (isTight ? min(10_000, olderThanMillis) : olderThanMillis, facts.now.rawValue)
-        let horizon = max(now - age, min(now, purge.shareHorizon ?? .min))
+        let kept = member.context.deliveries.keepsTombstones(evictsAnyKey: evictsAnyKey)
+        let horizon = min(max(now - age, min(now, purge.shareHorizon ?? .min)), kept ?? .max)
+        // A DEL of a missing key leaves a tombstone too, so deletions alone could grow the node without a bound.
+        refusesDeletions =
+            kept != nil && memory.limit > 0 && memory.used > memory.limit
+            && tombstoneBytes > 2 * Thresholds(memory.limit).tombstones
         while budget > 0 {
             let isEmpty = shard.count(in: DatabaseIndex(number: purge.database)) == 0
             let step =
@@ -77,7 +82,10 @@ extension RegionState {
             budget -= 1 + step.seen
             if purge.advance(to: step.cursor, skipsDatabase: isEmpty, databaseCount: facts.databaseCount) {
                 let share = (memory.limit + member.coreCount - 1) / member.coreCount
-                return purge.beginPass(memoryLimit: share, at: now)
+                let before = purge.keptBytes
+                purge.beginPass(memoryLimit: share, at: now)
+                member.context.tombstoneBytes.add(purge.keptBytes - before, ordering: .relaxed)
+                return
             }
         }
     }
@@ -93,9 +101,7 @@ extension RegionState {
             slot: slot, in: database, from: purge.cursor, count: 64, before: horizon, ages: &purge.ages,
             at: now, on: &shard)
         let old = found.old.filter { !isHeld($0.key) }
-        let peersAreCurrent =
-            now.rawValue - horizon >= 10_000
-            && member?.context.peersAreCurrent.load(ordering: .relaxed) == true
+        let peersAreCurrent = member?.context.deliveries.hasSent(before: horizon) == true
         StampTable.purge(
             old, slot: slot, in: database, peersAreCurrent: peersAreCurrent, at: now, on: &shard,
             effects: &effects)

@@ -42,6 +42,10 @@ package struct RegionState {
     private(set) var slots = SlotSet.empty
     private var seenRoutes: Int?
     var purge = TombstonePurge()
+    /// The node's `maxmemory-policy` lets any key go. Node sets it in every turn.
+    package var evictsAnyKey = false
+    /// Tombstones that must stay have filled the node.
+    var refusesDeletions = false
 
     package init() {}
 
@@ -66,6 +70,8 @@ package struct RegionState {
     package var isInUse: Bool { writer != nil }
     /// Whether the regions merge their writes, and so keep stamp tables.
     package var merges: Bool { writer?.prefixes.isEmpty == false }
+    /// About the memory of the node's tombstones.
+    package var tombstoneBytes: Int { member?.context.tombstoneBytes.load(ordering: .relaxed) ?? 0 }
     package var drivesLinks: Bool { driver != nil }
     package var deadline: Instant? { drivesLinks || merges ? nextTick : nil }
 
@@ -111,7 +117,7 @@ package struct RegionState {
         }
         driver.send(upTo: end, over: &links, usesTLS: usesTLS, &actions)
         if isTick {
-            driver.publishStatus()
+            driver.publishStatus(slots: slots)
             if driver.hasAskedPeers(at: moment.instant) { coordinator?.endStart(&actions) }
         }
         followCoordinator()

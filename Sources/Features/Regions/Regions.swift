@@ -6,4 +6,5 @@
 //   RegionContext     what the cores share: the directives, and the status for INFO
 //   RegionRole        roles, and the greeting in which regions exchange them
 //   TombstonePurge    the walk that removes old tombstones of merged keys
+//   Deliveries        how far the regions have each other's writes, and so which tombstones must stay
 //   Links/            on the first core: sends the journal and full syncs to the other regions

@@ -22,6 +22,8 @@ struct TombstonePurge {
     var ages = TombstoneAges(at: 0)
     /// Tombstones written before this time exceed the share; in Unix milliseconds.
     private(set) var shareHorizon: Int64?
+    /// About the memory of the tombstones that the last pass has kept. They take twice their fields' bytes.
+    private(set) var keptBytes = 0
     private var stampCount = 0
     private var grownBytes = 0
 
@@ -47,6 +49,7 @@ struct TombstonePurge {
 
     /// - Parameter memoryLimit: this core's part of `maxmemory`; 0 without a limit.
     mutating func beginPass(memoryLimit: Int, at now: Int64) {
+        keptBytes = 2 * ages.byteCount
         shareHorizon =
             memoryLimit > 0 ? ages.horizon(keeping: Thresholds(memoryLimit).tombstones, now: now) : nil
         ages = TombstoneAges(at: now)

@@ -229,7 +229,7 @@ def test_tombstones_do_not_push_out_the_cache(start, flood, count, size):
 
 def test_deleted_values_stay_deleted_when_their_tombstones_exceed_the_share(start):
     ports = [free_port(run=3), free_port(run=3)]
-    limits = {"maxmemory": "16mb", "region_prefix": "m:"}
+    limits = {"maxmemory": "16mb", "maxmemory_policy": "allkeys-lru", "region_prefix": "m:"}
     with regions.WideArea(ports) as network:
         east = start(regions.directives("east", {"west": network.ports[ports[1]]}, **limits), port=ports[0], cores=2)
         west = start(regions.directives("west", {"east": network.ports[ports[0]]}, **limits), port=ports[1])

@@ -7,25 +7,11 @@ import time
 import pytest
 from support import tls
 from support.ports import free_port
-from support.regions import WideArea, ask, directives, drain, link, tool, wait_for_state
+from support.regions import ask, directives, drain, link, tool, wait_for_state
 from support.replication import advance_clocks
 from support.resp import ErrorReply
 from support.server import Server
 from support.waiting import wait_for
-
-
-@pytest.fixture
-def pair(start):
-    """Starts the regions east (two cores) and west (one), and returns them with the network between them."""
-    ports = [free_port(run=3), free_port(run=3)]
-    with WideArea(ports) as network:
-        def begin(west_only=None, **common):
-            east = start(directives("east", {"west": network.ports[ports[1]]}, **common), port=ports[0], cores=2)
-            west = start(directives("west", {"east": network.ports[ports[0]]}, **{**common, **(west_only or {})}), port=ports[1])
-            return east, west, network
-
-        yield begin
-
 
 PASSIVE = {"region_mode": "passive"}
 
@@ -198,7 +184,7 @@ def test_eviction_stays_local_and_spares_the_stamps(pair):
 
 
 def test_a_deletion_outlives_its_tombstone(pair):
-    east, west, network = pair(region_prefix="m:", region_tombstone_ttl=600)
+    east, west, network = pair(region_prefix="m:", region_tombstone_ttl=600, maxmemory_policy="allkeys-lru")
     ask(east, "SET", "m:{0}", "v")
     drain(east, west)
     network.cut()
@@ -233,7 +219,7 @@ def test_a_clock_far_ahead_is_refused(pair):
     ahead = int(time.time() + 600) * 1000
     assert "s ahead of that of east" in ask(east, "REGION", "HELLO", "west", "east", 0, "west", ahead, "m:", "node", "")
     with east.connect() as connection:
-        assert len(connection.ask("REGION", "HELLO", "west", "east", 0, "west", 0, "m:", "node", "")) == 4
+        assert len(connection.ask("REGION", "HELLO", "west", "east", 0, "west", 0, "m:", "node", "")) == 6
         state = b"\x01" + (ahead << 16).to_bytes(8, "little") + b"\x01\0\0\0value"
         assert "too far ahead" in connection.ask("REGION.MERGE", "m:k", state)
         assert "not the state" in connection.ask("REGION.MERGE", "m:k", state[:7])

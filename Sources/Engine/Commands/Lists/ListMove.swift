@@ -34,7 +34,9 @@ struct ListMove: SpanningCommand {
         shard.remove(ranks: move.from.ranks(1, of: source.count), from: &source)
         shard.notifyRemoval(move.from == .front ? "lpop" : "rpop", .list, from: source, call)
         reply.bulk(element.span.raw)
-        if journal.isPerKey { return move.recordPerKey(element, call, &journal) }
+        if journal.isPerKey {
+            return move.recordPerKey(element, creates: !isRotation && target.count == 1, call, &journal)
+        }
         journal.record(5) { words in
             words.bulk("LMOVE" as StaticString)
             words.bulk(call.key)
@@ -44,7 +46,16 @@ struct ListMove: SpanningCommand {
         }
     }
 
-    private func recordPerKey(_ element: [UInt8], _ call: borrowing Call, _ journal: inout Records) {
+    /// - Parameter creates: the destination is new, which a DEL tells the region links.
+    private func recordPerKey(
+        _ element: [UInt8], creates: Bool, _ call: borrowing Call, _ journal: inout Records
+    ) {
+        if creates {
+            journal.record(2) { words in
+                words.bulk("DEL" as StaticString)
+                words.bulk(call.arguments[2])
+            }
+        }
         journal.record(3) { words in
             words.bulk(to == .front ? "LPUSH" as StaticString : "RPUSH")
             words.bulk(call.arguments[2])

@@ -27,6 +27,11 @@ extension MergeState {
             && Flags(rawValue: bytes.byte(at: 0)).intersection([.value, .contributions]) == .value
     }
 
+    /// Whether the bytes that a link sends say only that the key is gone.
+    package static func isDeletion(_ bytes: RawSpan) -> Bool {
+        bytes.byteCount > 0 && Flags(rawValue: bytes.byte(at: 0)).isDisjoint(with: [.value, .contributions])
+    }
+
     package func encoded(withValue: Bool, isLocal: Bool = false) -> ByteBuffer {
         var flags: Flags = isLocal ? .local : []
         if value != nil { flags.insert(.value) }

@@ -34,10 +34,12 @@ package final class RegionWriter {
             switch call.command {
             case .regionApply: try apply(call, on: &shard, reply: &reply, effects: &effects)
             case .regionMerge: try merge(call, on: &shard, reply: &reply, effects: &effects)
+            case _ where prefixes.isEmpty:
+                announceCreation(by: call, on: &shard, effects: &effects)
+                return false
             default:
-                guard !prefixes.isEmpty, let write = MergedWrite(call.command, call.arguments),
-                    write != .regional,
-                    writesMergedKey(call, on: shard)
+                guard writesMergedKey(call, on: shard), let write = MergedWrite(call.command, call.arguments),
+                    write != .regional
                 else {
                     return false
                 }
@@ -48,6 +50,19 @@ package final class RegionWriter {
             error.write(for: call, reply: &reply)
         }
         return true
+    }
+
+    /// Journals a DEL before a write that may create its key. A link then knows that the passive region needs no earlier value.
+    private func announceCreation(by call: borrowing Call, on shard: inout Shard, effects: inout EffectLog) {
+        let profile = CommandTable.profile(of: call.command)
+        guard profile.deniesOOM(call.command, call.arguments), !call.flags.contains(.replays),
+            profile.propagation == .verbatim || profile.propagation == .asRecorded
+                || profile.propagation == .valueOnly,
+            call.command != .mset, case let keys = call.keyIndices, keys.count == 1,
+            shard.find(call, key: keys[0], .peek) == nil
+        else { return }
+        effects.noteRemovals(of: &shard, at: call.now)
+        effects.remove(call.arguments[keys[0]], in: call.database, at: call.now)
     }
 
     /// Stamps this shard's keys of an MSET or DEL that has run on several cores.
@@ -195,18 +210,20 @@ package final class RegionWriter {
         guard put(call.key, bytes.bytes, in: table, on: &shard, effects: &effects) else { throw .outOfMemory }
     }
 
-    /// REGION.APPLY key command ...: repeats a change of the active region, if the key is here to be changed. It may have been
-    /// evicted or have expired, and a fragment of a hash would be a wrong answer.
+    /// REGION.APPLY key [CREATE] command ...: repeats a change of the active region. Unless that has created the key, the key must be
+    /// here to be changed. It may have been evicted or have expired, and a fragment of a hash would be a wrong answer.
     private func apply(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     )
         throws(CommandError)
     {
+        let creates = call.arguments[2].spells("create")
         let arguments = Arguments(
-            bytes: call.arguments.bytes, ranges: call.arguments.ranges.extracting(2..<call.arguments.count))
+            bytes: call.arguments.bytes,
+            ranges: call.arguments.ranges.extracting((creates ? 3 : 2)..<call.arguments.count))
         var answer = ReplyWriter()
         try KeyReceiver.repeatWrite(
-            arguments, on: call.key, call, on: &shard, answer: &answer, effects: &effects)
+            arguments, on: call.key, call, creates: creates, on: &shard, answer: &answer, effects: &effects)
         if answer.buffer.bytes.byte(at: 0) == UInt8(ascii: "-") {
             reply.raw(answer.buffer.bytes)
         } else {

@@ -149,12 +149,15 @@ package struct StampTable {
             seen += 1
             guard element.value.byteCount >= 13, !Shard.isReserved(element.key),
                 shard.locate(element.key, shard.hash(element.key), in: database) == nil,
-                let latest = MergeState(element.value)?.latest
+                let state = MergeState(element.value)
             else { return }
-            if latest < Stamp.time(atMillis: horizon) {
-                old.append(Tombstone(key: element.key.copied(), latest: latest))
+            // Until its deadline another region could renew the key.
+            let expiredAt = state.isExpired(at: now.rawValue) ? state.deadline ?? 0 : 0
+            let writtenAt = max(Int64(state.latest >> 16), expiredAt)
+            if writtenAt < horizon {
+                old.append(Tombstone(key: element.key.copied(), latest: state.latest))
             } else {
-                ages.add(element.key.byteCount + element.value.byteCount + 16, writtenAt: Int64(latest >> 16))
+                ages.add(element.key.byteCount + element.value.byteCount + 16, writtenAt: writtenAt)
             }
         }
         return (old, next, seen)

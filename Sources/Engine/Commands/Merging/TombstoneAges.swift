@@ -7,6 +7,8 @@ package struct TombstoneAges {
 
     package init(at millis: Int64) { began = millis }
 
+    package var byteCount: Int { bytes.reduce(0, +) }
+
     package mutating func add(_ byteCount: Int, writtenAt millis: Int64) {
         bytes[Self.bucket(ofAge: began - millis)] += byteCount
     }

@@ -25,6 +25,10 @@ final class RegionChannel {
         case cleanup
         case invalidation
         case write(RegionKey, bytes: Int, since: Int64, WriteKind)
+        /// MULTI, or a command behind it.
+        case queued
+        /// EXEC, whose reply answers the next `count` requests too.
+        case commit(count: Int)
     }
 
     enum WriteKind {
@@ -53,6 +57,8 @@ final class RegionChannel {
     private var database = 0
     private var requests: [Request] = []
     private var answered = 0
+    /// The first error among the replies to a transaction's commands.
+    var queuingFailure: String?
 
     init(to address: NodeAddress, login: [String], now: Int64) {
         self.address = address
@@ -107,6 +113,19 @@ final class RegionChannel {
         if case .rename = kind { renames[key, default: (0, 0)].unanswered += 1 }
         writeCount += 1
         writeBytes += output.buffer.count - start
+    }
+
+    /// Puts MULTI and EXEC around what `commands` sends.
+    func transaction(_ commands: () -> Void) {
+        let (start, selected) = (requests.count, database)
+        send(["MULTI"], as: .queued)
+        commands()
+        let inner = Array(requests[(start + 1)...])
+        requests.replaceSubrange((start + 1)..., with: repeatElement(.queued, count: inner.count))
+        send(["EXEC"], as: .commit(count: inner.count))
+        requests += inner
+        // A transaction that is refused selects nothing.
+        if database != selected { send(["SELECT", "\(database)"], as: .setup) }
     }
 
     /// A write to the key has failed, so the renames of it that are under way may move a wrong value.

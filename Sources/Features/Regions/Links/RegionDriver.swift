@@ -149,6 +149,7 @@ final class RegionDriver {
             skipJournal()
             for link in links { link.resync() }
         }
+        if position >= end { for link in links { link.journalReadAt = link.context.now } }
         while let export = exports.first, export.end <= position {
             exports.removeFirst()
             links[export.link].finishExport(for: export.target, positions: export.positions)
@@ -159,6 +160,7 @@ final class RegionDriver {
         journal.close(cursor)
         (cursor, position, _) = journal.openCursor(for: .regions)
         reader = JournalReader()
+        for link in links { (link.isInTransaction, link.lastDeleted) = (false, nil) }
     }
 
     private func takeReplies(of socket: Socket) {
@@ -204,11 +206,17 @@ final class RegionDriver {
     }
 
     /// Shows the links' states to INFO, the tombstone purge and the log.
-    func publishStatus() {
+    /// - Parameter slots: those that this node writes.
+    func publishStatus(slots: SlotSet) {
         let (statuses, position) = (links.map(\.status), position)
-        context.state.withLock { ($0.links, $0.position) = (statuses, position) }
-        context.peersAreCurrent.store(
-            statuses.allSatisfy { $0.state == .streaming && $0.lagMillis < 5000 }, ordering: .relaxed)
+        let receivedBefore = context.state.withLock { state in
+            (state.links, state.position) = (statuses, position)
+            guard context.identity.merges else { return Int64.max }
+            return statuses.map { state.inbox.receivedBefore(from: $0.peer, in: slots) }.min() ?? .max
+        }
+        context.deliveries.note(
+            sentBefore: links.map(\.sentBefore).min() ?? .max, receivedBefore: receivedBefore,
+            peerKeepsKeys: links.contains(where: \.peerKeepsKeys))
         for status in statuses where logged[status.peer] != status.state.rawValue {
             let isTrouble = status.state == .down || status.state == .stopped
             guard !isTrouble || status.reason != nil else { continue }

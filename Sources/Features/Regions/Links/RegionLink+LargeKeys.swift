@@ -35,7 +35,8 @@ extension RegionLink {
     func sendLargeKeys(journalPosition: Int64) -> [KeySender] {
         var started: [KeySender] = []
         for target in targets {
-            guard let channel = target.open else { continue }
+            // A piece must not overtake an earlier write to its key.
+            guard let channel = target.open, target.transaction.changes.isEmpty else { continue }
             if let current = target.large.current, current.sender.state != .active { target.cancelTransfer() }
             for key in target.large.obsolete where target.slots.contains(key.slot) { channel.delete(key) }
             target.large.obsolete = []

@@ -26,12 +26,16 @@ struct RegionLinkStatus: Equatable, Sendable {
 }
 
 extension RegionLink {
+    private var hasTargetForEachSlot: Bool { targets.reduce(0) { $0 + $1.slots.count } >= slotsToSend.count }
+
+    /// The time of day before which the peer has acknowledged all writes of this node.
+    var sentBefore: Int64 { hasTargetForEachSlot ? targets.map(\.sentBefore).min() ?? 0 : 0 }
+
     var status: RegionLinkStatus {
-        let covered = targets.reduce(0) { $0 + $1.slots.count }
         let state: RegionLinkStatus.State =
             if isRefused || targets.contains(where: \.isRefused) {
                 .stopped
-            } else if covered < slotsToSend.count || targets.contains(where: { $0.open == nil }) {
+            } else if !hasTargetForEachSlot || targets.contains(where: { $0.open == nil || $0.lacksRoom }) {
                 .down
             } else if targets.isEmpty {
                 control?.isWelcome == true ? .idle : .down

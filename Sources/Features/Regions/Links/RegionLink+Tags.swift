@@ -24,7 +24,13 @@ extension RegionLink {
             target.invalidations.items.append((invalidation, database, context.now))
             target.invalidations.byteCount += invalidation.byteCount
             if let channel = target.open {
-                send(invalidation, in: database, on: channel)
+                // A cluster's transactions cannot invalidate.
+                if target.takesTransactions, !target.isCluster, isInTransaction || target.transaction.isOpen {
+                    target.transaction.add(.invalidation(invalidation, database: database), now: context.now)
+                } else {
+                    target.sendCollected()
+                    channel.send(invalidation, in: database)
+                }
             } else if target.invalidations.byteCount > InvalidationQueue.bytesMax {
                 target.invalidations = InvalidationQueue()
                 target.resync(target.slots, now: context.now)
@@ -40,7 +46,7 @@ extension RegionLink {
 
     /// Before anything else is written to a new channel.
     func repeatInvalidations(of target: RegionTarget, on channel: RegionChannel) {
-        for item in target.invalidations.items { send(item.invalidation, in: item.database, on: channel) }
+        for item in target.invalidations.items { channel.send(item.invalidation, in: item.database) }
     }
 
     func invalidationAnswered(failure: String?, by target: RegionTarget, on channel: RegionChannel) {
@@ -53,9 +59,11 @@ extension RegionLink {
         if target.invalidations.items.isEmpty { target.invalidations = InvalidationQueue() }
         if failure != nil { target.problem = "\(target.address) refuses TAG.APPLY" }
     }
+}
 
-    private func send(_ invalidation: TagInvalidation, in database: Int, on channel: RegionChannel) {
-        channel.select(database)
-        channel.send(as: .invalidation) { invalidation.writeCommand(to: &$0) }
+extension RegionChannel {
+    func send(_ invalidation: TagInvalidation, in database: Int) {
+        select(database)
+        send(as: .invalidation) { invalidation.writeCommand(to: &$0) }
     }
 }

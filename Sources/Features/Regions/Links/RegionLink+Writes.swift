@@ -10,7 +10,19 @@ extension RegionLink {
 
     /// One command of the journal, other than SELECT.
     func journaled(_ arguments: Arguments, in database: Int) {
-        guard !targets.isEmpty else { return lastSet = nil }
+        if arguments.count == 1, arguments[0].spells("multi") || arguments[0].spells("exec") {
+            isInTransaction = arguments[0].spells("multi")
+        } else if targets.isEmpty {
+            (lastSet, lastDeleted) = (nil, nil)
+        } else {
+            let wasInTransaction = isInTransaction
+            pass(record: arguments, in: database)
+            isInTransaction = wasInTransaction
+        }
+        if !isInTransaction { for target in targets { target.sendTransaction(now: context.now) } }
+    }
+
+    private func pass(record arguments: Arguments, in database: Int) {
         if arguments[0].spells(Self.exportRecord) { return exported(arguments, in: database) }
         if arguments[0].spells(KeySender.markerRecord) {
             for target in targets { target.large.current?.sender.noteMarker(arguments) }
@@ -23,8 +35,14 @@ extension RegionLink {
         }
         if identity.merges { return journaledWhileMerging(command, arguments, in: database) }
         let keys = command.keyIndices(in: arguments)
+        if command == .move || keys.count > 1 && [.del, .unlink, .mset, .rename, .renamenx].contains(command)
+        {
+            isInTransaction = true
+        }
         switch command {
-        case .flushall, .flushdb, .swapdb: resync()
+        case .flushall, .flushdb, .swapdb:
+            lastDeleted = nil
+            resync()
         case .del, .unlink, .mset:
             for index in keys {
                 if command == .mset, isTooLong(arguments[index + 1].byteCount, for: key(index)) {
@@ -37,6 +55,7 @@ extension RegionLink {
                     $0.bulk(arguments[index])
                     if command == .mset { $0.bulk(arguments[index + 1]) }
                 }
+                if command != .mset { lastDeleted = key(index) }
             }
         case .move, .copy:
             // The only number after the keys names the other database.
@@ -56,6 +75,8 @@ extension RegionLink {
     /// Passes on a write to one key.
     private func pass(_ command: CommandID, _ arguments: Arguments, keyIndex: Int, key: RegionKey) {
         let isWhole = Self.replacesKey(command, arguments)
+        let creates = key == lastDeleted && targetOfSlot[key.slot]?.takesTransactions == true
+        if key == lastDeleted { lastDeleted = nil }
         if !isWhole, let current = targetOfSlot[key.slot]?.large.current, current.key == key {
             return current.sender.noteWrite(command, arguments, keyIndex: keyIndex)
         }
@@ -68,23 +89,30 @@ extension RegionLink {
             }
         }
         send(key, isWhole: isWhole) {
-            $0.array(arguments.count + (isWhole ? 0 : 2))
+            $0.array(arguments.count + (isWhole ? 0 : creates ? 3 : 2))
             if !isWhole {
                 $0.bulk("REGION.APPLY" as StaticString)
                 $0.bulk(arguments[keyIndex])
+                if creates { $0.bulk("CREATE" as StaticString) }
             }
             for index in 0..<arguments.count { $0.bulk(arguments[index]) }
         }
     }
 
-    /// Whether an argument may be above the peer's `proto-max-bulk-len`, and can be divided.
+    /// Whether an argument may be above the peer's `proto-max-bulk-len`, and can be divided. A transaction tries it whole: if the
+    /// peer closes the connection for that, the key is stale and follows in pieces.
     private func isTooLong(_ byteCount: Int, for key: RegionKey) -> Bool {
-        byteCount > KeySender.argumentBytesMax && targetOfSlot[key.slot]?.large.isSupported == true
+        guard byteCount > KeySender.argumentBytesMax, let target = targetOfSlot[key.slot] else {
+            return false
+        }
+        return target.large.isSupported
+            && !(isInTransaction && target.takesTransactions && byteCount < LinkTransaction.bytesMax)
     }
 
     /// RENAME is passed on if the peer has the current value, and can run the command on one node.
     private func rename(_ key: RegionKey, to name: RegionKey) {
         let (old, new) = (key.name, name.name)
+        lastDeleted = nil
         guard let target = targetOfSlot[key.slot], target === targetOfSlot[name.slot],
             !target.isCluster || key.slot == name.slot, target.hasRoom, let channel = target.open,
             target.stale[key] == nil, target.unsynced.isEmpty, !Shard.isPartial(old.span.raw)
@@ -92,7 +120,10 @@ extension RegionLink {
             markStale(key)
             return markStale(name)
         }
-        channel.write(key, since: target.markFresh(name) ?? context.now, as: .rename(to: name)) {
+        target.write(
+            key, since: target.markFresh(name) ?? context.now, as: .rename(to: name), isInTransaction: true,
+            on: channel, now: context.now
+        ) {
             $0.array(3)
             $0.bulk("RENAME" as StaticString)
             $0.bulk(old.span.raw)
@@ -140,11 +171,13 @@ extension RegionLink {
 
     private func markStale(_ key: RegionKey) {
         let name = key.name
+        if key == lastDeleted { lastDeleted = nil }
         guard !targets.isEmpty, let target = targetOfSlot[key.slot], !Shard.isPartial(name.span.raw) else {
             return
         }
         if target.large.current?.key == key { target.cancelTransfer() }
         target.markStale(key, since: context.now, now: context.now)
+        if isInTransaction { target.awaitValue(of: key) }
     }
 
     private func send(
@@ -152,11 +185,14 @@ extension RegionLink {
         _ command: (inout ReplyWriter) -> Void
     ) {
         let (slot, name) = (key.slot, key.name)
+        if key == lastDeleted { lastDeleted = nil }
         guard let target = targetOfSlot[slot], !Shard.isPartial(name.span.raw) else { return }
         guard target.hasRoom, let channel = target.open,
             isWhole || (target.stale[key] == nil && !target.unsynced.contains(slot))
         else { return markStale(key) }
-        channel.write(key, since: target.markFresh(key) ?? context.now, as: kind, command)
+        target.write(
+            key, since: target.markFresh(key) ?? context.now, as: kind, isInTransaction: isInTransaction,
+            on: channel, now: context.now, command)
     }
 
     private func exported(_ arguments: Arguments, in database: Int) {
@@ -169,7 +205,10 @@ extension RegionLink {
             return target.markStale(key, since: context.now, now: context.now)
         }
         let since = target.markFresh(key) ?? context.now
-        if !arguments[4].isEmpty { channel.write(key, since: since) { $0.raw(arguments[4]) } }
+        guard !arguments[4].isEmpty else { return }
+        target.write(key, since: since, as: .plain, isInTransaction: false, on: channel, now: context.now) {
+            $0.raw(arguments[4])
+        }
     }
 
     /// What the node is to export now.
@@ -194,16 +233,16 @@ extension RegionLink {
             // The value that was renamed may have lacked the failed write.
             guard target.channel?.finishRename(of: key) == true || reply.failure != nil else { break }
             target.markStale(name, since: since, now: context.now)
-            target.channel?.doubtRenames(of: name)
+            target.doubtRenames(of: name, now: context.now)
         }
         guard let failure = reply.failure else {
             writesSent += 1
             if identity.merges, reply == .integer(1) { conflicts += 1 }
-            if target.pendingCount == 0 { target.problem = nil }
+            if target.pendingCount == 0 { (target.problem, target.lacksRoom) = (nil, false) }
             return
         }
         target.markStale(key, since: since, now: context.now)
-        target.channel?.doubtRenames(of: key)
+        target.doubtRenames(of: key, now: context.now)
         // Only the error code is the peer's own: the rest may quote keys and values.
         let code = failure.prefix { $0 != " " }
         // A partial key that the peer has evicted may not fit the next time either, so that is retried after a pause.

@@ -67,6 +67,13 @@ final class RegionLink {
     let mergedPrefixes: MergedPrefixes
     /// The previous journal record, if that was a SET of a merged key.
     var lastSet: (key: [UInt8], value: [UInt8])?
+    /// The key of the latest DEL, until it is written. That write creates it.
+    var lastDeleted: RegionKey?
+    /// The journal is being read between MULTI and EXEC, or in a command that writes several keys.
+    var isInTransaction = false
+    /// When the journal was last read to its end.
+    var journalReadAt: Int64 = 0
+    private(set) var peerKeepsKeys = false
     var conflicts = 0
     var writesSent = 0
     private(set) var pastFullSyncs = 0
@@ -96,7 +103,7 @@ final class RegionLink {
             let addresses = seeds + learned
             control = open(addresses[attempts % addresses.count])
         }
-        if let control { greet(control, lagMillis: nil) }
+        if let control, isGreetingDue(on: control) { greet(control, lagMillis: nil) }
         if let heardAt, now - heardAt > Self.lostMillis, !isLost { (isLost, isPeerDoubtful) = (true, true) }
         for target in targets {
             if let channel = target.channel, channel.isSilent(at: now) {
@@ -106,9 +113,12 @@ final class RegionLink {
                 target.channel = open(target.address)
             }
             guard let channel = target.channel else { continue }
-            greet(
-                channel, lagMillis: target.isSyncing ? -1 : target.lagMillis(at: now),
-                slots: target.slots)
+            if isGreetingDue(on: channel) {
+                let lag = now - min(journalReadAt, target.oldestPending ?? now)
+                target.sentBefore = target.isSyncing ? 0 : context.clockMillis - lag
+                greet(channel, lagMillis: target.isSyncing ? -1 : lag, slots: target.slots)
+            }
+            if !isInTransaction { target.sendTransaction(now: now) }
             continueListing(target)
         }
     }
@@ -154,13 +164,19 @@ final class RegionLink {
             return acknowledged(key, since: since, kind, reply, by: target)
         }
         if case .cleanup = request { return }
+        if case .queued = request, let target = target(of: channel) {
+            return queued(failure: reply.failure, by: target, on: channel)
+        }
+        if case .commit(let count) = request, let target = target(of: channel) {
+            return committed(count, reply, by: target, on: channel)
+        }
         if case .nodeID = request { return identify(channel, by: reply) }
         if case .invalidation = request, let target = target(of: channel) {
             return invalidationAnswered(failure: reply.failure, by: target, on: channel)
         }
         if let failure = reply.failure { return refused(channel, request, failure) }
         switch request {
-        case .setup, .nodeID, .write, .cleanup, .invalidation: break
+        case .setup, .nodeID, .write, .cleanup, .invalidation, .queued, .commit: break
         case .hello:
             guard let welcome = RegionWelcome(reply) else {
                 return failed(channel, reason: "malformed greeting")
@@ -216,12 +232,15 @@ final class RegionLink {
         }
     }
 
+    private func isGreetingDue(on channel: RegionChannel) -> Bool {
+        channel.isIdentified && context.now >= channel.nextHello
+    }
+
     private func greet(_ channel: RegionChannel, lagMillis: Int64?, slots: SlotSet = .empty) {
-        guard channel.isIdentified, context.now >= channel.nextHello else { return }
         let hello = RegionHello(
             from: identity.name, to: peer, role: context.role, clockMillis: context.clockMillis,
             prefixes: identity.prefixes.joined(separator: " "), node: node, lagMillis: lagMillis,
-            slots: channel.nextHello == 0 ? slots : .empty)
+            slots: channel.nextHello == 0 || identity.merges ? slots : .empty)
         channel.send(hello.words, as: .hello)
         channel.nextHello = context.now + Self.helloMillis
     }
@@ -229,6 +248,7 @@ final class RegionLink {
     private func welcomed(_ welcome: RegionWelcome, on channel: RegionChannel) {
         (heardRole, heardAt, isLost, hasTried) = (welcome.role, context.now, false, true)
         if welcome.kind == .replica { return failed(channel, reason: "it is a replica") }
+        peerKeepsKeys = welcome.keepsKeys
         if let target = target(of: channel) {
             guard identity.merges || welcome.role.active == identity.name else {
                 return failed(channel, reason: "it does not know this region as the active one")
@@ -237,8 +257,10 @@ final class RegionLink {
                 target.resync(target.slots, now: context.now)
                 isPeerDoubtful = true
             }
+            target.takesTransactions = welcome.takesTransactions && !identity.merges
             if !channel.isWelcome {
-                (target.problem, target.isRefused) = (nil, false)
+                target.isRefused = false
+                if !target.lacksRoom { target.problem = nil }
                 target.backoff.reset()
                 repeatInvalidations(of: target, on: channel)
             }

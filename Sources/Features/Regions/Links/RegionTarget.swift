@@ -59,6 +59,12 @@ final class RegionTarget {
     var isCluster = true
     var large = LargeKeyQueue()
     var invalidations = InvalidationQueue()
+    var takesTransactions = false
+    var transaction = LinkTransaction()
+    /// It has refused a transaction for lack of memory, and taken none since.
+    var lacksRoom = false
+    /// The time of day before which it had acknowledged all writes, as of the last heartbeat.
+    var sentBefore: Int64 = 0
 
     private(set) var unsynced = SlotSet.empty
     var sync = Sync.none
@@ -90,11 +96,22 @@ final class RegionTarget {
 
     var isSyncing: Bool { !unsynced.isEmpty || large.endsSync }
 
-    var pendingCount: Int { stale.count + invalidations.items.count + (channel?.writeCount ?? 0) }
+    var pendingCount: Int {
+        stale.count + invalidations.items.count + transaction.changes.count + (channel?.writeCount ?? 0)
+    }
 
-    /// How long the oldest write that the peer has not acknowledged has waited.
+    /// Since when the oldest write has waited that the peer has not acknowledged. It looks at all of them.
+    var oldestPending: Int64? {
+        var oldest = min(stale.values.min() ?? .max, invalidations.items.first?.since ?? .max)
+        for case .write(_, let since, _, _) in transaction.changes { oldest = min(oldest, since) }
+        for case .write(_, _, let since, _) in channel?.unanswered ?? [] { oldest = min(oldest, since) }
+        return oldest == .max ? nil : oldest
+    }
+
+    /// How long that write has waited, judging by the first few of each queue.
     func lagMillis(at now: Int64) -> Int64 {
         var oldest = unsynced.isEmpty ? now : unsyncedSince
+        if !transaction.changes.isEmpty { oldest = min(oldest, transaction.began) }
         for case .write(_, _, let since, _) in channel?.unanswered.prefix(8) ?? [] {
             oldest = min(oldest, since)
         }
@@ -126,7 +143,7 @@ final class RegionTarget {
             fullSyncs += 1
         }
         unsynced = unsynced.union(more)
-        (sync, strays) = (.sending([]), [])
+        (sync, strays, sentBefore, transaction.awaited) = (.sending([]), [], 0, [])
         exporting?.scans = false
         ignoresListing = true
         cancelTransfer()
@@ -140,17 +157,41 @@ final class RegionTarget {
         isListing = false
         cancelTransfer()
         large.isSupported = true
+        var lost: [(RegionKey, Int64, RegionChannel.WriteKind)] = []
         for case .write(let key, _, let since, let kind) in channel.unanswered {
+            lost.append((key, since, kind))
+        }
+        for case .write(let key, let since, let kind, _) in transaction.changes {
+            lost.append((key, since, kind))
+        }
+        (transaction.changes, transaction.bytes) = ([], [])
+        for (key, since, kind) in lost {
             markStale(key, since: since, now: now)
-            if case .rename(let name) = kind { markStale(name, since: since, now: now) }
+            awaitValue(of: key)
+            if case .rename(let name) = kind {
+                markStale(name, since: since, now: now)
+                awaitValue(of: name)
+            }
             if case .piece(let partialKey?) = kind { large.discard(partialKey, in: key.database) }
         }
+    }
+
+    /// A stale key lacks its part of a transaction, so the other parts wait for its value. Nothing waits for a full sync or for pieces.
+    func awaitValue(of key: RegionKey) {
+        guard takesTransactions, unsynced.isEmpty, stale[key] != nil, !large.keys.contains(key) else {
+            return
+        }
+        transaction.awaited.insert(key)
     }
 
     func markStale(_ key: RegionKey, since: Int64, now: Int64) {
         // A sync that has yet to begin will send it.
         if sync == .sending([]), exporting == nil, unsynced.contains(key.slot) { return }
-        guard stale[key] == nil, slots.contains(key.slot) else { return }
+        guard slots.contains(key.slot) else { return }
+        if let earlier = stale[key] {
+            if since < earlier { stale[key] = since }
+            return
+        }
         stale[key] = since
         queue.append(key)
         staleBytes += key.name.count + Self.bytesPerStaleKey
@@ -166,6 +207,7 @@ final class RegionTarget {
             stale[key] = unsynced.contains(key.slot) ? unsyncedSince : now
             staleBytes += key.name.count + Self.bytesPerStaleKey
         }
+        transaction.awaited.remove(key)
         if unsynced.contains(key.slot) { large.endsSync = true }
         if large.keys.insert(key).inserted { large.waiting.append(key) }
     }
@@ -202,6 +244,7 @@ final class RegionTarget {
     func markFresh(_ key: RegionKey) -> Int64? {
         guard !stale.isEmpty, let since = stale.removeValue(forKey: key) else { return nil }
         staleBytes -= key.name.count + Self.bytesPerStaleKey
+        transaction.awaited.remove(key)
         if large.current?.key == key { cancelTransfer() }
         return since
     }

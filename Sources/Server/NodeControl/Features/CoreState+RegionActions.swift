@@ -1,5 +1,6 @@
 import Commands
 import Hooks
+import Keyspace
 import Node
 import Reactor
 import Regions
@@ -11,6 +12,7 @@ extension CoreState {
     mutating func runRegionsFeature() {
         guard regions.isInUse else { return }
         regions.beginTurn(at: base.instant)
+        noteEvictionPolicy()
         followOwnSlots()
         if regions.drivesLinks { own.publishEffects(base) }
         if let end = regions.linkWork(links) {
@@ -32,6 +34,11 @@ extension CoreState {
         ) { own.locks.isLocked(hash: $0.rawValue) }
     }
 
+    private mutating func noteEvictionPolicy() {
+        let policy = base.tuning.eviction.policy
+        regions.evictsAnyKey = policy != .noEviction && !policy.isVolatile
+    }
+
     mutating func followOwnSlots() {
         // A restarted primary exports nothing before it knows that its copy is the one that its shard keeps.
         let isIdle =
@@ -47,6 +54,7 @@ extension CoreState {
         -> Progress
     {
         let kind: RegionWelcome.Kind = cluster.isOn ? .cluster : replication.isReplica ? .replica : .primary
+        noteEvictionPolicy()
         let outcome = regions.perform(
             command, call.arguments, as: kind, now: base.now, reply: &clients.connections[index].reply)
         if let isLink = outcome.isLink { clients.connections[index].choose(.regionLink, isLink) }

@@ -23,12 +23,12 @@ extension CommandTable {
             }
 
         CommandSpec(
-            .regionApply, "region.apply", -4, [.write, .denyOOM, .admin, .noScript, .noMulti], .server,
+            .regionApply, "region.apply", -4, [.write, .denyOOM, .admin, .noScript], .server,
             since: "0.1.0", propagates: .never
         )
         .summary("Repeats a write of the active region on a key that exists.", "As that write")
         .keys(.at(1, [.readWrite, .update]))
-        .arguments(.key(), .string("command"), .string("argument").multiple)
+        .arguments(.key(), .word("CREATE").optional, .string("command"), .string("argument").multiple)
         .runs(RegionWriter.refuse)
 
         CommandSpec(

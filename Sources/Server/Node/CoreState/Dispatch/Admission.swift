@@ -51,7 +51,12 @@ extension CoreState {
         case .paused: return waitForEndOfPause(index, command)
         case .later(let place): return clients.postpone(index, at: place)
         case .lacksMemory(let refusal):
-            return refuse(index, name ?? StatIndex(command), with: own.error(for: refusal))
+            // A link's later transactions must not be applied without this one.
+            let endsLink = clients.connections[index].flags.isSuperset(of: [.regionLink, .inTransaction])
+            let progress = refuse(index, name ?? StatIndex(command), with: own.error(for: refusal))
+            guard endsLink else { return progress }
+            clients.closeAfterReply(index)
+            return .stopAfter
         }
     }
 

@@ -72,6 +72,9 @@ extension CoreState {
                 isImport ? .slot : isCopy(index, command) ? .copy : .request, of: command, arguments,
                 keys: (isQueued ? .set : command).keyIndices(in: arguments).count)
             write.isRefusable = command.runsScript || flags?.contains(.denyOOM) == true
+            // A merged deletion is a DEL. The sending region bounds their number.
+            write.isExcused =
+                hasRoomForLink(index) || command == .regionMerge && MergeState.isDeletion(arguments[2])
             write.tooSmallLimit = own.tooSmallLimit(for: command, arguments, base)
             if !clients.isPrimaryLink(index) { (demand.write, demand.sender) = (write, index) }
         }

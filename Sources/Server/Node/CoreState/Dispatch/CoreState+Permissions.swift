@@ -54,6 +54,8 @@ extension CoreState {
         // The Memcached port turns what it answers itself into PING, and ignores the reply.
         guard flags.contains(.authenticated), let command, command != .ping || !flags.contains(.memcached)
         else { return nil }
+        // The right to REGION HELLO includes the brackets of a link's transactions.
+        if flags.contains(.regionLink), command == .multi || command == .exec { return nil }
         let user = clients.user(of: index, base)
         guard
             let denial = user.check(command, arguments, database: clients.connections[index].database.number)

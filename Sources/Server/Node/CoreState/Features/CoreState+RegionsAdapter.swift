@@ -1,5 +1,7 @@
 import Commands
 import Hooks
+import Keyspace
+import MemoryBudget
 import Regions
 import Wire
 
@@ -29,5 +31,25 @@ extension CoreState {
             isInCluster: cluster.isOn,
             isImporting: client == cluster.routes.importClient)
         return regions.refusal(of: command, arguments, from: sender)
+    }
+
+    /// Why a link's transaction may not run any more: another link has taken over a slot since its commands were queued.
+    func regionRefusal(_ index: ConnectionIndex, queued: borrowing HopBatch.Body) -> String? {
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
+            let flags = base.commands.profile(of: request.command).flags
+            if let refusal = regionRefusal(index, request.command, flags, queued.arguments(of: request)) {
+                return refusal
+            }
+        }
+        return nil
+    }
+
+    /// Whether a link's writes find room on a node above `maxmemory`. Tombstones and buffers do not count against them: those go only
+    /// once the link's writes have arrived.
+    func hasRoomForLink(_ index: ConnectionIndex) -> Bool {
+        clients.connections[index].flags.contains(.regionLink)
+            && own.pressure(base).used - own.memory.clientBytes - regions.tombstoneBytes
+                < base.tuning.maxMemory
     }
 }

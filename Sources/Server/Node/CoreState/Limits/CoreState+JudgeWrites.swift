@@ -13,7 +13,7 @@ extension CoreState {
     @inline(__always)
     func judgesMemory(of index: ConnectionIndex) -> Bool {
         (base.tuning.maxMemory > 0 || own.memory.groups.areEnforced)
-            && clients.connections[index].flags.isDisjoint(with: [.executing, .primaryLink])
+            && clients.connections[index].flags.isDisjoint(with: [.executing, .primaryLink, .regionLink])
     }
 
     @inline(__always)

@@ -173,8 +173,7 @@ extension CoreState {
             throw ScriptError("ERR This Redis command is not allowed from script")
         }
         let (writes, publishes) = (flags.contains(.write), command == .publish || command == .spublish)
-        if writes, own.shard.reservesKeys, let refusal = regions.writer?.prefixes.refusal(of: command, words)
-        {
+        if writes, own.shard.reservesKeys, let refusal = regions.mergeRefusal(of: command, words) {
             throw ScriptError(refusal)
         }
         if writes || publishes, run.request.isReadOnly {

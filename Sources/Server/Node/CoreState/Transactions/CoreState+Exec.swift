@@ -56,6 +56,9 @@ extension CoreState {
     /// Admits a transaction as a whole. Nil if it may go on.
     private mutating func admit(_ index: ConnectionIndex, _ transaction: Transaction) -> Progress? {
         var demand = demand(transaction.flags)
+        if clients.connections[index].flags.contains(.regionLink) {
+            demand.refusal = regionRefusal(index, queued: transaction.commands.body)
+        }
         var needs: CommandFlags = []
         if pause.isActive || own.isOverMemory(base) || snapshots.isWalking {
             if transaction.runsScripts { needs = self.needs(ofScriptsIn: transaction.commands.body) }
@@ -67,7 +70,7 @@ extension CoreState {
                 var write = PendingWrite(.request, bytes: transaction.commands.body.requests.byteCount)
                 write.groups = own.groupsWritten(
                     by: 0..<transaction.count, in: transaction.commands.body, base)
-                write.isRefusable = !needs.isEmpty
+                (write.isRefusable, write.isExcused) = (!needs.isEmpty, hasRoomForLink(index))
                 demand.write = write
             }
             (demand.sender, demand.mayWriteAnyGroup) = (index, transaction.runsScripts || transaction.grows)
