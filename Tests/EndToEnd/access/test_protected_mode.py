@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from support import settings
-from support.memcached import with_port
+from support.memcached import Command, exchange, with_port
 from support.resp import Connection, parse
 from support.server import Server
 
@@ -83,3 +83,13 @@ def test_the_memcached_port_is_protected(start, outside):
     server = with_port(start, {"bind": ["127.0.0.1", outside]})
     with Connection((outside, server.memcached[1])) as connection:
         assert connection.read_to_close(5).startswith(b"SERVER_ERROR DENIED ")
+
+
+@pytest.mark.parametrize("resp", [[], ["--", "--port", "{resp}"]], ids=["alone", "with a RESP port"])
+def test_coronet_memcached_serves_other_machines_but_protects_its_resp_port(outside, resp):
+    with Command("-p", "{port}", *resp) as server:
+        with Connection((outside, server.memcached[1])) as connection:
+            assert exchange(connection, "get a") == ["END"]
+        if resp:
+            with Connection((outside, server.port)) as connection:
+                assert connection.read().startswith(b"-DENIED ")

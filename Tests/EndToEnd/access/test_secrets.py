@@ -35,6 +35,7 @@ RIGHT, WRONG = f"{MARK}-right", f"{MARK}-wrong"
 
 NODE = "node --port {port} --metrics-port {metrics} --cpus 0 --cpu-pinning no --loglevel debug --slowlog-log-slower-than 0"
 NODE_WITH_FILE = NODE.replace("node", "node {file}")
+MEMCACHED = "memcached -l 127.0.0.1 -p {tls_port} -t 1 -vvv"
 LOCAL = "cluster local --primaries 1 --replicas 0 --port {port} --metrics-port {metrics}"
 PROXY = "proxy --port {port} --metrics-port {metrics}"
 FOLLOW = "follow-postgres --metrics-port {metrics} --key items=item:{{id}} --cache {node}"
@@ -131,6 +132,10 @@ SERVERS: dict[str, list[Row]] = {
         (NODE_WITH_FILE, "requirepass {secret}\nmasterauth {secret}\nuser app on >{secret}\n"),
         (NODE.replace("node", "node -"), "requirepass {secret}\n"),
         (f"{NODE} --aclfile {{file}}", "user default on >{secret} ~* &* +@all\n"),
+    ],
+    "memcached": [
+        f"{MEMCACHED} -- --port {{port}} --metrics-port {{metrics}} --requirepass {{secret}} --user app on >{{secret}} +get",
+        (f"{MEMCACHED} -Y {{file}}", "app:{secret}\n"),
     ],
     "cluster local": [
         f"{LOCAL} --password {{secret}} -- --user app on >{{secret}}",

@@ -21,30 +21,53 @@ def cache(start):
     return with_port(start, cores=2)
 
 
-def random_request(chance):
-    """The lines of one request. CAS stands for the last version that the server has shown."""
+BINARY_KEY = "ZCAA"
+CHOSEN_VERSIONS = range(10**9, 2 * 10**9)
+
+
+def random_request(chance, release):
+    """The lines of one request that this release of memcached knows. CAS stands for the last version that the server has shown.
+
+    It avoids the differences that docs/memcached.md lists."""
     pick = chance.choice
     key = pick("abc")
+    # memcached repeats a key in base64 if it was stored so, whatever the request says.
+    meta_key, encoding = pick([(key, "")] * 5 + [(BINARY_KEY, " b")])
     # Counters keep their length: memcached pads one that shrinks with spaces.
-    value = pick(["", "x", "two\r\nlines", "v" * 3000, "500000"])
+    value = pick(["", "x", "two\r\nlines", "v" * 3000, "500000", "500000"])
     ttl, flags = pick([0, 0, 1000, 5000, 2592000, 2592001, -1]), pick([0, 7, 2**32 - 1])
     quiet = pick(["", "", "", " noreply"])
 
-    def some(words):
-        return " ".join(chance.sample(words.split(), chance.randrange(5)))
+    def since(patch, words):
+        return words if release >= (1, 6, patch) else ""
 
+    def some(words):
+        # Before 1.6.46, memcached repeats some binary keys without their encoding.
+        words = [word for word in (*words.split(), "Ppath", "Lpath") if word != "k" or not encoding or release >= (1, 6, 46)]
+        return " ".join(chance.sample(words, chance.randrange(min(6, len(words))))) + encoding
+
+    chosen = since(27, f"E{pick(CHOSEN_VERSIONS)}")
+    compare = pick(["CCAS"] * 4 + ["C0", "C1"])
+    # Only from 1.6.40 on does `q` hide that a counter was created.
+    quiet_creation = "q" if release >= (1, 6, 40) else "q v"
     return pick([
         [f"{pick(['set', 'add', 'replace', 'append', 'prepend'])} {key} {flags} {ttl} {len(value)}{quiet}", value],
         [f"cas {key} {flags} {ttl} {len(value)} CAS{quiet}", value],
         [f"{pick(['get', 'gets', f'gat {ttl}', f'gats {ttl}'])} {' '.join(chance.choices('abcd', k=pick([1, 3])))}"],
         [f"{pick(['incr', 'decr'])} {key} {pick([0, 3, 'x'])}{quiet}"],
         [f"touch {key} {ttl}{quiet}"],
-        [f"delete {key}{pick(['', ' 0', ' 1'])}{quiet}"],
-        [f"mg {key} {some('v f s k c t q O9 T1000 R3000')}"],
-        [f"mg {key} N1000 {some('v f s k c t')}"],
-        [f"ms {key} {len(value)} M{pick('SSERAP')} {some(f'k c q O9 T{ttl} F{flags} CCAS')}", value],
-        [f"md {key} {some('k q O9 I T1000 CCAS')}"],
-        [f"ma {key} {pick(['', 'N1000 J500000'])} {some('v c t D2 MD CCAS')}"],
+        [f"delete {key}{pick(['', ' 0', ' 1' * (release < (1, 6, 40))])}{quiet}"],
+        [f"mg {meta_key} s {some(f'v f h l u k c t q O9 T1000 R3000 {chosen} {since(40, compare)}')}"],
+        [f"mg {meta_key} v c {some(f'h {since(40, compare)}')}"],
+        [f"mg {meta_key} N1000 {some(f'v f h u s k c t q O9 R3000 {chosen}')}"],
+        [f"ms {meta_key} {len(value)} M{pick('SSERAP')} " + some(f"k c q O9 T{ttl} F{flags} {compare} {chosen} {since(21, 's N5000')}"),
+         value],
+        [f"ms {meta_key} {len(value)} I C{pick([0, 1, 1, 2**62])} {some(f'c q T1000 F{flags} {chosen}')}", value],
+        [f"md {meta_key} {some(f'k q O9 I T1000 {compare} {chosen}')}"],
+        [f"md {meta_key} {since(27, 'x ' + pick(['I', chosen]))} {some(f'q T5000 {compare} ' + since(27, f'F{flags}'))}"],
+        [f"ma {meta_key} {some(f'v c t k q O9 D2 T5000 {compare} {chosen} M' + pick('ID+-'))}"],
+        [f"ma {meta_key} {pick(['N1000', 'N0', 'N1000 T5000', 'T5000 N1000'])} J500000 {some(f'v c t k O9 D2 MD {compare} {chosen}')}"],
+        [f"ma {meta_key} N1000 J500000 {quiet_creation}{encoding}"],
     ])
 
 
@@ -52,16 +75,27 @@ class Observer:
     """Hides what differs between servers: the values of versions, and the passing of seconds."""
 
     def __init__(self, connection):
-        self.connection, self.versions = connection, {}
+        self.connection, self.versions, self.counters = connection, {}, set()
+        # The first version that memcached gives out is 1, which the requests use as an outdated one.
+        exchange(connection, "set first 0 0 0", "")
 
     def run(self, lines):
-        key = lines[0].split()[1]
+        verb, key = lines[0].split()[:2]
+        if verb in ("incr", "decr", "ma"):
+            self.counters.add(key)
         seen = []
         for line in exchange(self.connection, lines[0].replace("CAS", self.versions.get(key, str(2**62))), *lines[1:]):
             if found := re.match(r"VALUE (\w) \d+ \d+ (\d+)", line) or re.search(r"() c([1-9]\d*)", line):
                 self.versions[found[1] or key] = found[2]
-                line = line[:found.start(2)] + line[found.end(2):]
+                if int(found[2]) not in CHOSEN_VERSIONS:
+                    line = line[:found.start(2)] + line[found.end(2):]
+            if line == "STORED":
+                self.counters.discard(key)
             line = re.sub(r" t(\d+)", lambda ttl: f" t{round(int(ttl[1]), -3)}", line)
+            # Whether memcached remembers that a counter was read depends on where it had room for the new value.
+            line = re.sub(r"( [lh])\d+" if key in self.counters else r"( l)\d+", r"\1", line)
+            # It reports a size for a value that it has not stored.
+            line = re.sub(r"^((?:NS|EX|NF).*) s\d+", r"\1", line)
             # Releases of memcached differ in whether a miss repeats the key and the opaque token.
             seen.append("EN" if line.startswith("EN ") else line.rstrip())
         return seen
@@ -70,12 +104,15 @@ class Observer:
 @pytest.mark.parametrize("seed", range(settings.by_tier(4, 30)))
 def test_random_requests_are_answered_like_memcached(start, seed):
     chance, history = random.Random(seed), []
-    cache = with_port(start, cores=1 + seed % 2)
+    policy = ["noeviction", "allkeys-s3fifo", "allkeys-lru", "allkeys-random"][seed % 4]
+    cache = with_port(start, {"maxmemory-policy": policy}, cores=1 + seed % 2)
     # While its LRU thread holds an item, memcached counts in a copy, which loses the item's lease.
     with Reference("-o", "no_lru_maintainer") as reference, Connection(reference.memcached) as a, Connection(cache.memcached) as b:
-        theirs, ours = Observer(a), Observer(b)
-        for _ in range(1500):
-            lines = random_request(chance)
+        theirs, ours, release = Observer(a), Observer(b), reference.release
+        for _ in range(2000):
+            lines = random_request(chance, release)
+            if policy == "allkeys-s3fifo":
+                lines[0] = re.sub(r" l\b", "", lines[0])
             history.append(lines[0])
             assert ours.run(lines) == theirs.run(lines), "\n".join(history[-15:])
 

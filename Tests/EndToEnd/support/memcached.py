@@ -1,11 +1,13 @@
 """Nodes with a Memcached port, Debian's memcached, and a plain connection to either."""
 
+import re
 import struct
 from typing import NamedTuple
 
 from .ports import free_port
 from .resp import Connection
-from .server import Server
+from .server import START_SECONDS, Server, ServerFailed
+from .waiting import wait_for
 
 
 class Reference(Server):
@@ -20,6 +22,28 @@ class Reference(Server):
 
     def arguments(self):
         return [self.binary, "-l", "127.0.0.1", "-p", str(self.port), "-U", "0", "-u", "root", "-t", "1", *self.options]
+
+    @property
+    def release(self):
+        return tuple(int(number) for number in re.findall(r"\d+", say(self, "version")[0])[:3])
+
+
+class Command(Server):
+    """`coronet memcached` with these arguments, in which `{port}` is a free port for Memcached and `{resp}` one for RESP."""
+
+    def __init__(self, *words, launcher=(), environment=None):
+        super().__init__(environment=environment)
+        self.memcached = ("127.0.0.1", free_port())
+        self.launcher = launcher
+        self.words = [str(word).format(port=self.memcached[1], resp=self.port) for word in words]
+
+    def arguments(self):
+        return [*self.launcher, self.binary, "memcached", *self.words]
+
+    def _wait_until_it_answers(self):
+        wait_for(lambda: not self.is_alive() or "Ready to accept connections" in self.log.read_text(), seconds=START_SECONDS, every=0.01)
+        if not self.is_alive():
+            raise ServerFailed(f"{self.arguments()} ended with {self.process.returncode}\n{self.log_end()}")
 
 
 def with_port(start, directives=None, **options):
@@ -39,6 +63,14 @@ def exchange(connection, *lines):
 def say(server, *lines):
     with Connection(server.memcached, timeout=30) as connection:
         return exchange(connection, *lines)
+
+
+def store(key, size):
+    return f"set {key} 0 0 {size}", "x" * size
+
+
+def statistics(server, group=""):
+    return dict(line.split(" ", 2)[1:] for line in say(server, f"stats {group}")[:-1])
 
 
 BINARY_HEADER = struct.Struct(">BBHBBHIIQ")
