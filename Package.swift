@@ -262,7 +262,7 @@ let package = Package(
         module(
             "Tools/Bench",
             [
-                "ClusterAdmin", "Configuration", "TLS", "Wire", "Reactor", containers,
+                "ClusterAdmin", "Commands", "Configuration", "TLS", "Wire", "Reactor", containers,
                 serverOnly("Histogram", package: "hdrhistogram-swift"),
             ], for: .speed),
 

@@ -58,7 +58,7 @@ enum Rules {
         ],
         "TLS": ["COpenSSL", "Glibc", "Reactor", "Synchronization", "Wire"],
         "Bench": [
-            "BasicContainers", "ClusterAdmin", "Configuration", "Glibc", "Histogram", "Reactor",
+            "BasicContainers", "ClusterAdmin", "Commands", "Configuration", "Glibc", "Histogram", "Reactor",
             "Synchronization", "TLS", "Wire",
         ],
         "Backup": [

@@ -43,7 +43,7 @@ enum CommandError: Error, BitwiseCopyable {
 
     private var text: StaticString {
         switch self {
-        case .wrongKind: "WRONGTYPE Operation against a key holding the wrong kind of value"
+        case .wrongKind: Self.wrongKindText
         case .message(let text): text
         case .syntax: "ERR syntax error"
         case .notInteger: "ERR value is not an integer or out of range"
@@ -104,5 +104,11 @@ extension CommandError {
     /// The value that a command would build is larger than `maxmemory`.
     static var exceedsMemory: CommandError {
         .message("OOM command not allowed when used memory > 'maxmemory'.")
+    }
+}
+
+extension CommandError {
+    static var wrongKindText: StaticString {
+        "WRONGTYPE Operation against a key holding the wrong kind of value"
     }
 }

@@ -170,6 +170,7 @@ package struct ItemRequest {
     }
 
     private mutating func read(_ flag: Unicode.Scalar, _ token: RawSpan) throws(RequestError) {
+        guard Self.letters(of: verb) & Self.bit(flag) != 0, "A"..."z" ~= flag else { throw .invalidFlag }
         switch flag {
         case "b", "c", "f", "h", "k", "l", "q", "s", "t", "u", "v", "x", "B", "I", "L", "P": break
         case "O": if token.byteCount > 32 { throw .opaque }
@@ -190,6 +191,17 @@ package struct ItemRequest {
         }
         if has(flag) { throw .duplicateFlag }
         letters |= Self.bit(flag)
+    }
+
+    /// A flag of another command is refused, since it would be ignored. `L` and `P` are hints for proxies.
+    private static let lettersByVerb = [
+        "bcfhklqstuvBCENORT", "bcksqBCEFIMNOT", "bkqxCEFIOT", "bckqtvCDEJMNOT", "b",
+    ].map {
+        ($0 + "LP").unicodeScalars.reduce(0 as UInt64) { $0 | bit($1) }
+    }
+
+    private static func letters(of verb: ItemVerb) -> UInt64 {
+        lettersByVerb[verb == .mg ? 0 : verb == .ms ? 1 : verb == .md ? 2 : verb == .ma ? 3 : 4]
     }
 
     private mutating func readMode(_ token: RawSpan) throws(RequestError) {

@@ -109,6 +109,11 @@ extension MemcachedSession {
         let (place, count) = (out.place(), expected.count)
         var ahead = tokens
         let isBatch = ahead.next(in: rest) != nil
+        if discovery != nil, !isBatch, name.spells("get"),
+            rest.extracting(key).spells(ClusterDiscovery.key, foldingCase: false)
+        {
+            return answerLocally(.discovery(asValue: true), &out)
+        }
         while key.count <= MemcachedProtocol.keyBytesMax {
             out.array(touches || isBatch ? 4 : 3)
             out.bulk((touches ? ItemRequest.Access.alter : .read).command)
@@ -243,6 +248,10 @@ extension MemcachedSession {
             let delay: Int64? = count > (isSilent ? 1 : 0) ? tokens.number(in: rest) : 0
             guard let delay else { return answerLocally(isSilent ? .silence : .failure(.exptime), &out) }
             flush(after: delay, isSilent ? .silence : .text, &out)
+        } else if name.spells("config"), discovery != nil,
+            rest.text.split(separator: " ") == ["get", "cluster"]
+        {
+            answerLocally(needsLogin ? .failure(.unauthenticated) : .discovery(asValue: false), &out)
         } else if name.spells("quit") || name.spells("post") || name.spells("host:") {
             // A browser can be made to send HTTP here. The body must not run as commands.
             quit(.silence, &out)

@@ -20,6 +20,7 @@ package struct MemcachedSession: ~Copyable {
         /// The answer is known, whatever the reply.
         case failure(RequestError), version, noop, ok, end
         case binary(BinaryResponse)
+        case discovery(asValue: Bool), binaryDiscovery(BinaryResponse)
     }
 
     /// Whether the client has logged in. Only the caller can know, since it runs the commands.
@@ -38,6 +39,8 @@ package struct MemcachedSession: ~Copyable {
 
     /// For `stampede-prefix`: the first command of a `get` of several keys names the others; see `laterKeys`.
     package var namesLaterKeys = false
+    /// Set on the proxy.
+    package var discovery: ClusterDiscovery?
     /// As of the current call of `translateRequests`.
     var needsLogin = false
     /// Input is left that may hold whole requests. The caller translates again once the commands so far have run.
@@ -151,6 +154,8 @@ package struct MemcachedSession: ~Copyable {
         case .noop: text.appendLine("MN")
         case .ok: text.appendLine("OK")
         case .end: text.appendLine("END")
+        case .discovery(let asValue): discovery?.write(asValue: asValue, into: &text)
+        case .binaryDiscovery(let response): if let discovery { response.write(discovery, into: &text) }
         case .binary(let response):
             let key = answeredKeyBytes..<(answeredKeyBytes + response.keptKeyLength)
             answeredKeyBytes = key.upperBound

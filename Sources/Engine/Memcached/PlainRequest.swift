@@ -141,6 +141,9 @@ package struct PlainRequest {
         return true
     }
 
+    /// It is a later key of a `get`.
+    package var continuesGet: Bool { followsKey && kind == .get }
+
     /// What the translator needs ahead of this request's bytes, if it has not seen those before.
     package var missingVerb: StaticString { !followsKey ? "" : kind == .get ? "get " : "gets " }
 

@@ -11,29 +11,31 @@ package struct PlainSet {
     package let length: Int
 
     package init?(_ bytes: RawSpan) {
-        var end = 0
-        guard let flags = Self.number(in: bytes, at: &end), Self.passSpace(in: bytes, at: &end),
-            let time = Self.number(in: bytes, at: &end), Self.passSpace(in: bytes, at: &end),
-            let count = Self.number(in: bytes, at: &end)
-        else { return nil }
-        (clientFlags, exptime, dataLength) = (flags, Int64(time), Int(count))
-        isSilent = bytes.from(end).begins(with: " noreply")
-        length = isSilent ? end &+ 8 : end
+        let flags = Self.number(in: bytes, from: 0)
+        guard flags.isFollowed else { return nil }
+        let time = Self.number(in: bytes, from: flags.end &+ 1)
+        guard time.isFollowed else { return nil }
+        let count = Self.number(in: bytes, from: time.end &+ 1)
+        guard flags.value | time.value | count.value <= UInt32.max else { return nil }
+        (clientFlags, exptime) = (
+            UInt32(truncatingIfNeeded: flags.value), Int64(truncatingIfNeeded: time.value)
+        )
+        dataLength = Int(truncatingIfNeeded: count.value)
+        isSilent = count.isFollowed && bytes.from(count.end).begins(with: " noreply")
+        length = isSilent ? count.end &+ 8 : count.end
     }
 
+    /// The value is `.max` unless there are 1 to 10 digits. `isFollowed` says whether a space comes next.
     @inline(__always)
-    private static func number(in bytes: RawSpan, at end: inout Int) -> UInt32? {
-        let start = end
-        var value: UInt64 = 0
-        while end < bytes.byteCount, case let digit = bytes.byte(at: end) &- 0x30, digit <= 9 {
-            (value, end) = (value &* 10 &+ UInt64(digit), end &+ 1)
+    private static func number(in bytes: RawSpan, from start: Int) -> (
+        value: UInt64, end: Int, isFollowed: Bool
+    ) {
+        var (value, end, byte): (UInt64, Int, UInt8) = (0, start, 0)
+        while UInt(bitPattern: end) < UInt(bitPattern: bytes.byteCount) {
+            byte = bytes.byte(at: end)
+            guard byte &- 0x30 <= 9 else { break }
+            (value, end) = (value &* 10 &+ UInt64(byte &- 0x30), end &+ 1)
         }
-        return end > start && end &- start <= 10 ? UInt32(exactly: value) : nil
-    }
-
-    @inline(__always)
-    private static func passSpace(in bytes: RawSpan, at end: inout Int) -> Bool {
-        defer { end &+= 1 }
-        return end < bytes.byteCount && bytes.byte(at: end) == 0x20
+        return (UInt(bitPattern: end &- start &- 1) < 10 ? value : .max, end, byte == 0x20)
     }
 }

@@ -14,7 +14,7 @@ package enum RequestError: Error {
         case .chunk: "CLIENT_ERROR bad data chunk"
         case .lineTooLong: "CLIENT_ERROR line too long"
         case .tooLarge: "SERVER_ERROR object too large for cache"
-        case .loginFormat: "CLIENT_ERROR unauthenticated: first set any key to 'default PASSWORD'"
+        case .loginFormat: "CLIENT_ERROR unauthenticated: first set any key to 'USER PASSWORD'"
         case .unauthenticated: "CLIENT_ERROR unauthenticated"
         case .invalidFlag: "CLIENT_ERROR invalid flag"
         case .duplicateFlag: "CLIENT_ERROR duplicate flag"

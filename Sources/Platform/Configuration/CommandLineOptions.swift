@@ -30,6 +30,8 @@ public struct CommandLineOptions: Equatable, Sendable {
     package struct Option: Equatable, Sendable {
         package var name: String
         package var values: [String]
+
+        package init(name: String, values: [String]) { (self.name, self.values) = (name, values) }
     }
 
     package var file: String?

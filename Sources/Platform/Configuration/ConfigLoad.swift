@@ -12,6 +12,10 @@ public struct ConfigError: Error, Equatable, Sendable, CustomStringConvertible {
     /// The file may be fine, but it is a pipe that has been read before.
     var isAboutStream = false
 
+    package init(place: String, text: String, isAboutStream: Bool = false) {
+        (self.place, self.text, self.isAboutStream) = (place, text, isAboutStream)
+    }
+
     /// `redis.conf:12: port: argument must be between 0 and 65535 inclusive`.
     public var description: String { "\(place): \(text)" }
 }

@@ -12,6 +12,12 @@ extension Directive {
             "memcached-port", .port, "0", .atStart, .honoured, .network,
             "TCP port for the Memcached text, meta and binary protocols; 0: off"),
         .init(
+            "memcached-unixsocket", .text, "", .atStart, .honoured, .network,
+            "path of a Unix socket for Memcached clients"),
+        .init(
+            "memcached-unixsocketperm", .permissions, "0", .atStart, .honoured, .network,
+            "file mode of that socket, octal; 0 leaves it to the umask"),
+        .init(
             "unixsocket", .text, "", .atStart, .honoured, .network,
             "path of a Unix socket to listen on as well"),
         .init(
@@ -41,6 +47,9 @@ extension Directive {
         .init(
             "protected-mode", .flag, "yes", .live, .honoured, .security,
             "without a password, refuse clients from other machines"),
+        .init(
+            "memcached-protected-mode", .flag, "yes", .atStart, .honoured, .security,
+            "whether protected-mode covers memcached-port too"),
         .init(
             "enable-protected-configs", .choice(["no", "yes", "local"]), "no", .atStart, .honoured, .security,
             "allow CONFIG SET of dir and dbfilename; local: only from this machine"),

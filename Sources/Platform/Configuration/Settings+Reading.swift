@@ -26,6 +26,9 @@ extension Settings {
         ioBackendName = store["io-backend"]
         realtime = Realtime(rawValue: store["core-realtime"]) ?? .no
         memcachedPort = store.integer("memcached-port")
+        memcachedSocket = store["memcached-unixsocket"]
+        memcachedSocketMode = UInt32(store["memcached-unixsocketperm"], radix: 8) ?? 0
+        protectsMemcachedPort = store.flag("memcached-protected-mode")
         corePorts = store.flag("core-ports")
         let corePort: UInt16 = store.integer("core-port-base")
         corePortBase = corePort != 0 ? corePort : UInt16(clamping: Int(port) + 1)

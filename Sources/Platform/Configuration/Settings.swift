@@ -96,6 +96,11 @@ public struct Settings: Sendable, Equatable {
     public var corePortBase: UInt16
     /// 0: off.
     package var memcachedPort: UInt16
+    /// `memcached-unixsocket`, and its mode.
+    package var memcachedSocket: String
+    package var memcachedSocketMode: UInt32
+    /// `memcached-protected-mode`
+    package var protectsMemcachedPort: Bool
     /// Submission queue entries a ring.
     public var ringEntries: UInt32
     /// How long a busy core may let a request wait for others; 0: not at all.

@@ -99,14 +99,20 @@ public struct SettingsStore: Sendable {
             return complaint(
                 about: "core-ports", "there is no port above \(settings.port): set core-port-base")
         }
+        if !settings.unixSocket.isEmpty, settings.unixSocket == settings.memcachedSocket {
+            return complaint(about: "memcached-unixsocket", "that path is also used by unixsocket")
+        }
         let hasPort = settings.port != 0 || settings.tls.port != 0 || settings.memcachedPort != 0
         guard !hasPort || settings.bind.isEmpty, !settings.corePorts,
-            settings.unixSocket.isEmpty
+            settings.unixSocket.isEmpty, settings.memcachedSocket.isEmpty
         else { return nil }
         return complaint(
             about: settings.port == 0 && settings.tls.port == 0 ? "port" : "bind",
             "nothing to listen on: port is 0 or bind is empty, and there is no unixsocket")
     }
+
+    /// Whether a client is served without a login.
+    package var needsNoLogin: Bool { users.defaultUser.needsNoPassword && users.defaultUser.isEnabled }
 
     /// Whether the directive was set explicitly, even to its default.
     package func wasGiven(_ name: String) -> Bool { Directive.find(name).flatMap { places[$0.index] } != nil }

@@ -111,10 +111,14 @@ package struct ConfigCheck {
         if !settings.logFile.isEmpty, let reason = Self.refusal(toWrite: settings.logFile) {
             fail("logfile", "can't open \(settings.logFile): \(reason)")
         }
-        if settings.unixSocket.utf8.count >= 108 {
-            fail("unixsocket", "the path is longer than 107 bytes")
-        } else if !settings.unixSocket.isEmpty, let reason = Self.refusal(toCreate: settings.unixSocket) {
-            fail("unixsocket", "cannot listen on \(settings.unixSocket): \(reason)")
+        for (directive, path) in [
+            ("unixsocket", settings.unixSocket), ("memcached-unixsocket", settings.memcachedSocket),
+        ] where !path.isEmpty {
+            if path.utf8.count >= 108 {
+                fail(directive, "the path is longer than 107 bytes")
+            } else if let reason = Self.refusal(toCreate: path) {
+                fail(directive, "cannot listen on \(path): \(reason)")
+            }
         }
         if settings.cluster.isOn, let reason = Self.refusal(toCreate: settings.cluster.fileName) {
             fail("cluster-config-file", "cannot write \(absolutePath(settings.cluster.fileName)): \(reason)")

@@ -20,7 +20,7 @@ struct NodeListeners {
     private(set) var corePorts: [UInt16] = []
     /// Addresses that were asked for and that this machine cannot have, with the reason.
     private(set) var missing: Set<String> = []
-    private var unixPath = ""
+    private var unixPaths: [String] = []
 
     /// A listener that cannot be opened, and the directive that asks for it.
     struct Failure: Error {
@@ -54,7 +54,10 @@ struct NodeListeners {
             directive = "memcached-port"
             if settings.memcachedPort != 0 { try listeners.openMemcached(settings) }
             directive = "unixsocket"
-            if !settings.unixSocket.isEmpty { try listeners.openUnix(settings) }
+            try listeners.openUnix(.unix, at: settings.unixSocket, mode: settings.unixSocketMode, settings)
+            directive = "memcached-unixsocket"
+            try listeners.openUnix(
+                .memcachedUnix, at: settings.memcachedSocket, mode: settings.memcachedSocketMode, settings)
             return listeners
         } catch {
             listeners.close()
@@ -86,7 +89,7 @@ struct NodeListeners {
 
     func close() {
         for listener in byCore.joined() { _ = Glibc.close(listener.descriptor) }
-        if !unixPath.isEmpty { _ = unsafe unlink(unixPath) }
+        for path in unixPaths { _ = unsafe unlink(path) }
     }
 
     private mutating func openMain(_ port: UInt16, isTLS: Bool, _ settings: Settings) throws(Listener.Failure)
@@ -205,14 +208,16 @@ struct NodeListeners {
         }
     }
 
-    /// The Unix socket is served by the first core: its queue cannot be shared.
-    private mutating func openUnix(_ settings: Settings) throws(Listener.Failure) {
+    /// A Unix socket is served by the first core: its queue cannot be shared. An empty path stands for none.
+    private mutating func openUnix(_ kind: ListenerIndex, at path: String, mode: UInt32, _ settings: Settings)
+        throws(Listener.Failure)
+    {
+        guard !path.isEmpty else { return }
         let descriptor = try Listener.unix(
-            path: settings.unixSocket, backlog: settings.tcpBacklog,
-            permissions: settings.unixSocketMode == 0 ? nil : settings.unixSocketMode)
-        try add(.unix, descriptor, to: 0)
-        unixPath = settings.unixSocket
-        endpoints.append(settings.unixSocket)
+            path: path, backlog: settings.tcpBacklog, permissions: mode == 0 ? nil : mode)
+        try add(kind, descriptor, to: 0)
+        unixPaths.append(path)
+        endpoints.append(path + (kind.isMemcached ? " (memcached)" : ""))
     }
 
     private mutating func add(

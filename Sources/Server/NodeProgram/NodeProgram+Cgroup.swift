@@ -4,6 +4,9 @@ import Reactor
 import Service
 
 extension NodeProgram {
+    /// The CPUs of a node without `cpus`.
+    package static var defaultCPUs: [Int] { chosenCPUs(Settings(SettingsStore())).map(\.number) }
+
     /// One CPU per core: those of `cpus`, or as many of the allowed ones as the cgroup's CPU quota and memory limit cover.
     static func chosenCPUs(_ settings: Settings) -> [CPU] {
         guard settings.cpus.isEmpty else { return settings.cpus.map { CPU(number: $0) } }

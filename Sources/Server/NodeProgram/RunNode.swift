@@ -38,7 +38,13 @@ package enum NodeProgram {
     /// - Parameters:
     ///   - store: the directives as given, for CONFIG.
     ///   - sink: where log lines go.
-    package static func run(_ store: SettingsStore, sink: LogSink) -> Int32 {
+    ///   - user: whom a node that root has started becomes, once it has raised its limits and read its certificates.
+    ///   - pidFile: gets the process ID once the listeners are open.
+    package static func run(
+        _ store: SettingsStore, sink: LogSink, user: String? = nil, pidFile: String? = nil
+    )
+        -> Int32
+    {
         giveBackLargeBuffers()
         let logger = sink.logger()
         let cpus = chosenCPUs(Settings(store))
@@ -58,6 +64,10 @@ package enum NodeProgram {
             logger.critical("\(store.complaint(about: error.directive, error.reason))")
             return 1
         }
+        if let user, let problem = ProcessUser.become(user) {
+            logger.critical("-u \(user): \(problem)")
+            return 1
+        }
         let listeners: NodeListeners
         do {
             guard let opened = try openListeners(settings, coreCount: cpus.count, sink) else { return 0 }
@@ -67,6 +77,11 @@ package enum NodeProgram {
             return 1
         }
         for address in listeners.missing.sorted() { logger.warning("\(address)") }
+        if let pidFile,
+            case .failure(let refusal) = ConfigFiles.system.replace(pidFile, Array("\(getpid())\n".utf8))
+        {
+            logger.warning("cannot write the process ID to \(pidFile): \(refusal.text)")
+        }
         let node: NodeHandle
         do {
             node = try NodeHandle(

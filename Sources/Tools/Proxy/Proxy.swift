@@ -18,6 +18,9 @@ package struct ProxyOptions: Sendable {
     package var clientTLS: TLSOptions?
     package var nodeTLS: TLSOptions?
     package var memcachedPort: UInt16?
+    /// A Unix socket for Memcached clients, and its mode if the umask is not to decide.
+    package var memcachedSocket: String?
+    package var memcachedSocketMode: UInt32?
     package var metricsPort: UInt16?
     package var bind: [String] = []
     package var seeds: [NodeAddress] = []

@@ -11,7 +11,8 @@ struct Coronet: ParsableCommand {
         abstract: "A distributed in-memory cache that speaks Redis's protocol.",
         version: "coronet \(coronetVersion)",
         subcommands: [
-            NodeCommand.self, ClusterCommand.self, RegionCommand.self, ProxyCommand.self, CheckCommand.self,
+            NodeCommand.self, MemcachedCommand.self, ClusterCommand.self, RegionCommand.self,
+            ProxyCommand.self, CheckCommand.self,
             DoctorCommand.self,
             TopCommand.self, KeysCommand.self, BenchCommand.self, FollowPostgresCommand.self,
         ])

@@ -19,30 +19,42 @@ struct NodeCommand: ParsableCommand {
     func run() throws {
         // Before any thread starts, since threads inherit the mask.
         Signals.block()
-        var store: SettingsStore
-        let isCheck: Bool
+        let status: Int32
         do throws(ConfigError) {
             let line = try CommandLineOptions(arguments)
             if arguments == ["-h"] { return Terminal.say(DirectiveHelp.summary) }
             if line.switches.contains(.help) { return Terminal.say(DirectiveHelp.text) }
-            if line.switches.contains(.version) { return Terminal.say("coronet \(coronetVersion)") }
-            if line.switches.contains(.describe) { return Terminal.say(DirectiveDescription.json) }
-            store = try ConfigLoad.run(line)
-            isCheck = line.switches.contains(.checkConfig)
+            status = try Self.run(line)
         } catch {
             Terminal.fail(error.description)
         }
+        throw ExitCode(status)
+    }
+
+    /// Does what a command line asks for, other than help. Returns the exit status.
+    static func run(_ line: CommandLineOptions, as memcached: MemcachedCommandLine? = nil) throws(ConfigError)
+        -> Int32
+    {
+        guard line.switches.isDisjoint(with: [.version, .describe]) else {
+            Terminal.say(
+                line.switches.contains(.version) ? "coronet \(coronetVersion)" : DirectiveDescription.json)
+            return 0
+        }
+        var store = try ConfigLoad.run(line)
+        if let problem = memcached?.problem(with: store) { Terminal.fail(problem) }
+        let notes = (memcached?.notes ?? []) + store.notes()
         let folder = Settings(store).folder
         if let problem = NodeProgram.enterFolder(&store) {
             Terminal.fail(store.complaint(about: "dir", "can't enter \(folder): \(problem)"))
         }
-        if isCheck {
+        if line.switches.contains(.checkConfig) {
             let check = ConfigCheck(store)
-            for note in store.notes() + store.warnings() + check.notes { Terminal.say(note) }
+            for note in notes + store.warnings() + check.notes { Terminal.say(note) }
             guard check.problems.isEmpty else {
                 Terminal.fail(check.problems.joined(separator: "\ncoronet: "))
             }
-            return Terminal.say("configuration is valid")
+            Terminal.say("configuration is valid")
+            return 0
         }
         let settings = Settings(store)
         CrashReport.setEnabled(settings.reportsCrashes)
@@ -53,10 +65,10 @@ struct NodeCommand: ParsableCommand {
             Terminal.fail(store.complaint(about: "logfile", "can't open \(settings.logFile): \(error.text)"))
         }
         let logger = sink.logger()
-        for note in store.notes() { logger.notice("\(note)") }
+        for note in notes { logger.notice("\(note)") }
         for warning in store.warnings() { logger.warning("\(warning)") }
-        let code = NodeProgram.run(store, sink: sink)
+        let code = NodeProgram.run(store, sink: sink, user: memcached?.user, pidFile: memcached?.pidFile)
         sink.flush()
-        throw ExitCode(code)
+        return code
     }
 }

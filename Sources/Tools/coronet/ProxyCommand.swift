@@ -30,6 +30,15 @@ struct ProxyCommand: ParsableCommand {
     @Option(help: "The port for Memcached clients. (default: none)")
     var memcachedPort: UInt16?
 
+    @Option(help: ArgumentHelp("A Unix socket for Memcached clients. (default: none)", valueName: "path"))
+    var memcachedUnixsocket: String?
+
+    @Option(
+        help: ArgumentHelp("That socket's file mode, octal. (default: as the umask says)", valueName: "mode"))
+    var memcachedUnixsocketperm: String?
+
+    private var socketMode: UInt32? { memcachedUnixsocketperm.flatMap { UInt32($0, radix: 8) } }
+
     @Option(help: "The HTTP port for Prometheus metrics, health checks and the status page. (default: none)")
     var metricsPort: UInt16?
 
@@ -115,6 +124,11 @@ struct ProxyCommand: ParsableCommand {
             ),
             (!clientTLS.tlsMemcached || memcachedPort != nil, "--tls-memcached needs --memcached-port."),
             (port == nil || port != memcachedPort, "--port and --memcached-port must differ."),
+            (memcachedUnixsocket != "", "--memcached-unixsocket must not be empty."),
+            (
+                memcachedUnixsocketperm == nil || memcachedUnixsocket != nil && socketMode ?? .max <= 0o777,
+                "--memcached-unixsocketperm must be an octal mode up to 777, and needs --memcached-unixsocket."
+            ),
             (CPUList.parse(cpus ?? "0")?.isEmpty == false, "--cpus must be a list such as 0-3,8."),
             (
                 user == nil || password ?? passwordFile ?? ServiceManager.environment("REDISCLI_AUTH") != nil,
@@ -143,6 +157,8 @@ struct ProxyCommand: ParsableCommand {
         (options.port, options.memcachedPort, options.bind) = (port ?? 0, memcachedPort, bind)
         (options.tlsPort, options.isMemcachedTLS) = (clientTLS.tlsPort, clientTLS.tlsMemcached)
         (options.clientTLS, options.nodeTLS) = (clientTLS.options, nodeTLS.options)
+        options.memcachedSocket = memcachedUnixsocket
+        options.memcachedSocketMode = socketMode == 0 ? nil : socketMode
         options.metricsPort = metricsPort
         options.seeds = cluster
         options.cpus = cpus.flatMap(CPUList.parse)

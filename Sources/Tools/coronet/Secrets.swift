@@ -26,8 +26,10 @@ struct Secrets {
         var takesDirectives = ["node", "doctor"].contains(words.dropFirst().first)
         let namesDirectives = words.dropFirst().first == "cluster" && words.contains("config")
         let hasRules = words.dropFirst().starts(with: ["cluster", "user"])
+        // memcached's flags have no secret, and its `-a` is a file mode.
+        let flagCount = words.dropFirst().first == "memcached" ? words.firstIndex(of: "--") ?? words.count : 1
         var (awaitsValue, isBehindValue, isRule) = (false, false, false)
-        for (index, bytes) in arguments.enumerated().dropFirst() {
+        for (index, bytes) in arguments.enumerated().dropFirst(flagCount) {
             // Name and value may stand in one argument.
             let end = bytes.firstIndex { $0 <= 32 || $0 == UInt8(ascii: "=") } ?? bytes.count
             let name = String(decoding: bytes[..<end], as: UTF8.self).lowercased()

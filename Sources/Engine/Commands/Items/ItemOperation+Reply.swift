@@ -47,9 +47,14 @@ extension ItemOperation {
     private func writeMetaLine(
         _ status: Status, _ call: borrowing Call, _ shard: borrowing Shard, _ text: inout ByteBuffer
     ) -> EntryID? {
-        if request.has("q"), status == (request.verb == .mg ? .notFound : .done) { return nil }
+        // Only the reply tells the client that a counter has begun anew.
+        if request.has("q"), status == (request.verb == .mg ? .notFound : .done),
+            !hasCreatedCounter || !request.has("v")
+        {
+            return nil
+        }
         let entry = status == .done && request.verb != .md ? id : nil
-        let shown = request.has("v") && request.verb != .ms ? entry : nil
+        let shown = request.has("v") && !isUnchanged ? entry : nil
         if let shown {
             text.field("VA ", shard.value(of: shown).byteCount)
         } else {
@@ -92,7 +97,8 @@ extension ItemOperation {
             case ("f", let entry?): text.field(" f", shard.tag(of: entry).clientFlags)
             case ("s", let entry?): text.field(" s", shard.valueLength(of: entry))
             case ("h", .some): text.field(" h", before?.wasFetched == true ? 1 : 0)
-            case ("l", .some): text.field(" l", before?.idleSeconds ?? 0)
+            case ("l", .some):
+                if let seconds = before == nil ? 0 : before?.idleSeconds { text.field(" l", seconds) }
             case ("t", let entry?):
                 let isOld = before != nil && request.hasBeforeTouch("t")
                 text.field(" t", secondsLeft(isOld ? before?.expiry : shard.expiry(of: entry), call))
@@ -107,7 +113,7 @@ extension ItemOperation {
         text.append("ME " as StaticString)
         writeKey(call, &text)
         text.field(" exp=", secondsLeft(shard.expiry(of: id), call))
-        text.field(" la=", Self.idleSeconds(id, call, shard))
+        if let seconds = shard.secondsSinceAccess(of: id, at: call.now) { text.field(" la=", seconds) }
         text.field(" cas=", version)
         text.field(shard.wasFetched(id) ? " fetch=yes size=" : " fetch=no size=", shard.bytes(of: id))
         text.appendLine("")

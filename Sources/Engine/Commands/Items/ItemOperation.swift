@@ -11,7 +11,7 @@ struct ItemOperation {
     /// The entry before a retrieval changed it.
     struct Before {
         var expiry: UnixMillis?
-        var idleSeconds = 0
+        var idleSeconds: Int?
         var wasFetched = false
     }
 
@@ -21,6 +21,9 @@ struct ItemOperation {
     private(set) var before: Before?
     private(set) var version: UInt64 = 0
     private(set) var hasWonLease = false
+    private(set) var hasCreatedCounter = false
+    /// An `mg` has named the token of the value, so its client has that already.
+    private(set) var isUnchanged = false
     /// The request set an expiry in the past. The key is removed once the reply is written.
     private var isOver = false
     /// An MCSTORE that `maxmemory` has refused runs as MCALTER, which creates no item.
@@ -104,7 +107,8 @@ struct ItemOperation {
             case .incr, .decr, .ma: try count(call, on: &shard)
             }
         // `mg` changes a value only by creating it.
-        if let chosen = request.newCAS, status == .done, request.verb != .me, before == nil, let written = id
+        if let chosen = request.newCAS, status == .done, request.verb != .me,
+            request.verb != .mg || before == nil, let written = id
         {
             guard let moved = shard.chooseVersion(chosen, of: written) else { throw .outOfMemory }
             id = moved
@@ -112,6 +116,9 @@ struct ItemOperation {
         let showsVersion =
             request.has("c") || request.verb == .gats || request.verb == .me
         if showsVersion, status == .done { try loadVersion(&shard) }
+        if request.verb == .mg, let cas = request.cas, cas != 0, let id, !shard.isReplica {
+            isUnchanged = shard.currentVersion(of: id) == cas
+        }
         return status
     }
 
@@ -140,7 +147,8 @@ struct ItemOperation {
         }
         if request.verb == .mg {
             before = Before(
-                expiry: shard.expiry(of: found), idleSeconds: Self.idleSeconds(found, call, shard),
+                expiry: shard.expiry(of: found),
+                idleSeconds: shard.secondsSinceAccess(of: found, at: call.now),
                 wasFetched: shard.wasFetched(found))
         }
         if !request.has("u"), call.touches { shard.noteFetch(found, at: call.now) }
@@ -181,7 +189,7 @@ struct ItemOperation {
             guard id == nil else { return .notStored }
         } else if let cas = request.cas {
             if id != nil, try !matches(&shard) {
-                guard request.has("I"), cas < version, let id else {
+                guard request.has("I"), cas != 0, cas < version, let id else {
                     shard.itemCounts.conflicts &+= 1
                     return .conflict
                 }
@@ -252,9 +260,11 @@ struct ItemOperation {
         if let id {
             guard let old = Tokens.counter(shard.value(of: id)) else { return .notNumeric }
             number = request.mode == .incr ? old &+ request.delta : old - min(old, request.delta)
-            tag = shard.tag(of: id)
+            (tag, before) = (shard.tag(of: id), Before(expiry: shard.expiry(of: id)))
         } else {
-            exptime = exptime ?? request.createExptime
+            // The later of the two flags counts.
+            exptime = request.hasBeforeTouch("N") ? exptime : request.createExptime
+            hasCreatedCounter = true
         }
         if request.mode == .incr {
             shard.itemCounts.increments.note(hit: id != nil)
@@ -322,10 +332,5 @@ struct ItemOperation {
             of: exptime ?? 0, now: call.now.rawValue, lateMillis: Int64(call.lateMillis)
         )
         .map(UnixMillis.init)
-    }
-
-    /// 0 under an eviction policy that keeps no access times.
-    static func idleSeconds(_ id: EntryID, _ call: borrowing Call, _ shard: borrowing Shard) -> Int {
-        call.flags.contains(.tracksFrequency) ? 0 : shard.idleSeconds(of: id, at: call.now)
     }
 }

@@ -40,6 +40,29 @@ enum ItemRead {
     }
 }
 
+extension Executor {
+    /// Reads one more key of a `get` that has been admitted with its first. False if the key has to run as a call of its own, because
+    /// somebody observes it.
+    package static func getLaterItem(
+        _ key: RawSpan, _ hash: KeyHash, in database: DatabaseIndex, at now: UnixMillis,
+        on shard: inout Shard,
+        reply: inout ReplyWriter
+    ) -> Bool {
+        guard shard.observation.countdown > 1 else { return false }
+        shard.observation.countdown &-= 1
+        guard let item = shard.fetchItem(key, hash, in: database, at: now, touching: true) else {
+            reply.noItem()
+            return true
+        }
+        if item.isString {
+            reply.item(item.id, of: &shard, key: key, flags: item.clientFlags, version: nil)
+        } else {
+            reply.error(CommandError.wrongKindText)
+        }
+        return true
+    }
+}
+
 extension ReplyWriter {
     /// The response to a retrieval that has missed.
     @inline(__always)

@@ -105,6 +105,11 @@ extension Shard {
         Int(AccessClock.idleSeconds(entry(id).header.clock, at: now))
     }
 
+    /// Nil under an eviction policy whose clock counts something else, such as uses or the time of the last write.
+    package func secondsSinceAccess(of id: EntryID, at now: UnixMillis) -> Int? {
+        eviction.rules.policy.clock == .seconds ? idleSeconds(of: id, at: now) : nil
+    }
+
     /// How often the entry has been used (OBJECT FREQ): the logarithmic counter under an LFU policy, hits above that of a
     /// new key under `allkeys-s3fifo`. Meaningless under others.
     public func frequency(of id: EntryID, at now: UnixMillis) -> Int {

@@ -51,6 +51,13 @@ package struct BinaryResponse {
         out.append(key)
     }
 
+    func write(_ discovery: ClusterDiscovery, into out: inout ByteBuffer) {
+        let key =
+            BinaryCommand(opcode: opcode)?.returnsKey == true ? Array("\(ClusterDiscovery.key)".utf8) : []
+        let value = discovery.configuration
+        writeHit(key: key.span.raw, flags: 0, value: value.span.raw, cas: 0, into: &out)
+    }
+
     /// A command writes a hit without knowing its request, and `finish` completes it.
     /// - Parameter key: empty unless the request asks for it.
     package static func writeHit(

@@ -56,6 +56,9 @@ extension MemcachedSession {
             let refusal = Expectation.binary(BinaryResponse(header, refusal: .authenticationFailure))
             return answerLocally(command.isRetrieval && command.isQuiet ? .silence : refusal, &out)
         }
+        if discovery != nil, command.operation == .get, key.spells(ClusterDiscovery.key, foldingCase: false) {
+            return answerLocally(.binaryDiscovery(BinaryResponse(header)), &out)
+        }
         let response = Expectation.binary(BinaryResponse(header))
         if command.needsKeyKept { keptKeys.append(key) }
         switch command.operation {

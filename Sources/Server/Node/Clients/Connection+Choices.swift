@@ -2,7 +2,7 @@
 extension Connection {
     /// Where it has come from. That never changes.
     enum Origin {
-        case mainPort, corePort, unixSocket, memcached, script
+        case mainPort, corePort, unixSocket, memcached, memcachedUnixSocket, script
 
         var flag: Flags {
             switch self {
@@ -10,6 +10,7 @@ extension Connection {
             case .corePort: .corePort
             case .unixSocket: .unixSocket
             case .memcached: .memcached
+            case .memcachedUnixSocket: [.memcached, .unixSocket]
             case .script: .scriptClient
             }
         }

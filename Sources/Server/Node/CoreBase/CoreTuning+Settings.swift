@@ -34,7 +34,7 @@ extension CoreTuning {
             effortMin: Int(settings.defragEffortMin), effortMax: Int(settings.defragEffortMax))
         if eviction.policy.tracksFrequency { callFlags.insert(.tracksFrequency) }
         sharesNumbers = maxMemory == 0 || !eviction.policy.choosesByUse
-        isProtected = settings.protectedMode
+        (isProtected, protectsMemcachedPort) = (settings.protectedMode, settings.protectsMemcachedPort)
         databases = settings.databases
         if settings.slowLogMicroseconds >= 0 {
             slowLogCycles = Cycles.ticks(micros: settings.slowLogMicroseconds)

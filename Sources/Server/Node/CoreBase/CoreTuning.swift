@@ -36,6 +36,7 @@ package struct CoreTuning: Sendable {
     /// The circumstances that every call has.
     var callFlags: CallFlags = []
     var isProtected = true
+    var protectsMemcachedPort = true
     var migratesConnections = false
     /// Cycles that a millisecond has; the largest number where time goes by turns only.
     var milliCycles = UInt64.max

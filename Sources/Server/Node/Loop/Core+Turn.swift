@@ -81,7 +81,8 @@ extension Core where Ring: ~Copyable {
         guard !state.base.isStopping,
             let action = acceptPacing.choose(at: state.base.instant, waiting: waiting)
         else { return }
-        for index in state.listenerNumbers where ![.unix, .bus].contains(ListenerIndex(listener: index)) {
+        for index in state.listenerNumbers
+        where ![.unix, .memcachedUnix, .bus].contains(ListenerIndex(listener: index)) {
             ring.follow(action, onListener: index, backlog: state.admin.currentSettings().parsed.tcpBacklog)
         }
     }

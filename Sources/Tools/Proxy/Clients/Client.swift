@@ -146,6 +146,12 @@ final class Client: Connection {
         isConnected = true
     }
 
+    /// Has ElastiCache's discovery name the address that a Memcached client has reached.
+    func offerDiscovery() {
+        guard let memcached, let own = NodeAddress(reported: addresses.local[...]) else { return }
+        memcached.session.discovery = ClusterDiscovery(host: own.host, port: own.port)
+    }
+
     var unreadBytes: Int { heldReplyBytes + outputBytes }
     var isInSubscriberMode: Bool { version == .v2 && !subscriptions.isEmpty }
     var isInPlainMode: Bool {

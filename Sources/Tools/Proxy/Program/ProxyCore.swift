@@ -134,8 +134,9 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             let descriptor = ring.descriptor(of: event.socket)
             let client = router.accept(
                 isMemcached: listeners[Int(event.count)].isMemcached,
-                isLocal: SocketAddress.isLoopback(peerOf: descriptor),
+                isLocal: listeners[Int(event.count)].isUnix || SocketAddress.isLoopback(peerOf: descriptor),
                 addresses: (SocketAddress.peer(of: descriptor), SocketAddress.local(of: descriptor)))
+            if !listeners[Int(event.count)].isUnix { client.offerDiscovery() }
             if listeners[Int(event.count)].isShared { giveWay(on: Int(event.count)) }
             return register(client, as: event.socket)
         }

@@ -8,6 +8,7 @@ struct ProxyListener {
     let descriptor: Int32
     let isMemcached: Bool
     var isTLS = false
+    var isUnix = false
     /// Other threads accept from it too.
     var isShared = false
 
@@ -78,6 +79,15 @@ extension ProxyListener {
             }
             for (index, descriptor) in descriptors.enumerated() {
                 add(descriptor, port: port, to: index % threadCount, isShared: false)
+            }
+        }
+        if let path = options.memcachedSocket {
+            let descriptor = try Listener.unix(
+                path: path, backlog: backlog, permissions: options.memcachedSocketMode)
+            for thread in threads.indices {
+                threads[thread].append(
+                    ProxyListener(
+                        descriptor: descriptor, isMemcached: true, isUnix: true, isShared: threadCount > 1))
             }
         }
         guard threads[0].count <= Listeners.limit else {

@@ -49,11 +49,12 @@ extension CoreState {
             case .unix: .unixSocket
             case .corePort: .corePort
             case .memcached: .memcached
+            case .memcachedUnix: .memcachedUnixSocket
             default: .mainPort
             }
         clients.connections[index].open(through: origin)
         logOut(index)
-        if listener == .memcached { clients.beginMemcachedSession(index) }
+        if listener.isMemcached { clients.beginMemcachedSession(index) }
         clients.connectionCount += 1
         base.node.clientCount.value.add(1, ordering: .relaxed)
         clients.reportAccepted(index, base)
@@ -62,13 +63,14 @@ extension CoreState {
     /// Whether a new connection may stay.
     fileprivate mutating func letIn(_ index: ConnectionIndex, through listener: ListenerIndex) -> Bool {
         let descriptor = clients.connections[index].descriptor
-        if admitsLoopbackOnly, listener != .unix, !SocketAddress.isLoopback(peerOf: descriptor) {
+        let isGuarded = !listener.isUnix && (listener != .memcached || base.tuning.protectsMemcachedPort)
+        if admitsLoopbackOnly, isGuarded, !SocketAddress.isLoopback(peerOf: descriptor) {
             // Who has gone already (a health check that ends with a reset) comes from nowhere: no warning for that.
             if !SocketAddress.hasPeer(descriptor) { admin.excuseRejection() }
             turnAway(index, with: Refusal.protectedMode)
         } else if base.node.connections <= entryRules.maxClients {
             base.statistics.counters.connectionsAccepted += 1
-        } else if listener == .memcached {
+        } else if listener.isMemcached {
             turnAway(index)
         } else {
             clients.uncount(index, base)

@@ -6,6 +6,7 @@ import Commands
 import Hooks
 import Memcached
 import Reactor
+import Service
 import Wire
 
 /// The protocol state of a connection to `memcached-port`. Lives on the connection's core.
@@ -91,24 +92,31 @@ extension CoreState {
         }
         let ahead = own.shard.lookahead
         var ranges = [5 of ArgumentRange](repeating: ArgumentRange(offset: 0, length: 0))
+        // The request before has run here, and has written its reply in its own protocol.
+        var wasBare = false
         for place in requests {
             prefetch(behind: place, of: batch, ahead)
             let request = batch.requests[place]
             let (item, bytes) = (
                 batch.items[Int(request.firstRange)], received.part(at: request.base, length: request.length)
             )
-            let offered =
-                clients.connections[index].order.isEmpty
-                ? client.session.framing(
-                    for: item, bytes, behind: clients.connections[index].reply.buffer.count) : .resp
-            clients.connections[index].reply.framing = offered
-            let (count, isCopy) = item.layOut(bytes, as: &ranges, copy: &copy)
-            let progress = executeItem(
-                request, ranges.span.extracting(first: count), in: bytes, or: copy, isCopy: isCopy)
-            let isBare = clients.connections[index].reply.framing != offered
+            var (offered, progress) = (ReplyFraming.memcachedText, Progress?.some(.goOn))
+            if !wasBare || !item.continuesGet
+                || !getLaterKey(request, bytes.part(at: 0, length: item.key.length))
+            {
+                offered =
+                    clients.connections[index].order.isEmpty
+                    ? client.session.framing(
+                        for: item, bytes, behind: clients.connections[index].reply.buffer.count) : .resp
+                clients.connections[index].reply.framing = offered
+                let (count, isCopy) = item.layOut(bytes, as: &ranges, copy: &copy)
+                progress = executeItem(
+                    request, ranges.span.extracting(first: count), in: bytes, or: copy, isCopy: isCopy)
+            }
+            wasBare = clients.connections[index].reply.framing != offered
             clients.connections[index].reply.framing = .resp
             guard let progress, progress != .stopBefore else { return place }
-            if isBare {
+            if wasBare {
                 client.session.finish(item, bytes, in: &clients.connections[index].reply.buffer)
             } else {
                 client.session.expectReply(to: item, bytes)
@@ -116,6 +124,28 @@ extension CoreState {
             if progress == .stopAfter { return place + 1 }
         }
         return nil
+    }
+
+    /// The keys of a `get` are admitted together, like those of an MGET. False if this one needs more than that: another core, a lock,
+    /// or a check of its slot or of the user's keys.
+    @inline(__always)
+    private mutating func getLaterKey(_ request: PendingRequest, _ key: RawSpan) -> Bool {
+        let index = request.connection
+        guard request.place.isLocal, own.locks.isIdle, !cluster.isOn,
+            clients.connections[index].flags.intersection(.diverting) == .authenticated
+        else { return false }
+        let (start, database) = (
+            clients.connections[index].reply.buffer.count, clients.connections[index].database
+        )
+        clients.connections[index].reply.framing = .memcachedText
+        guard
+            Executor.getLaterItem(
+                key, request.hash, in: database, at: base.now, on: &own.shard,
+                reply: &clients.connections[index].reply)
+        else { return false }
+        _ = base.statistics.noteCall(StatIndex(.mcread), tracksLatency: base.tuning.tracksLatency)
+        if clients.connections[index].mayHaveLargeOutput { endReply(index, since: start) }
+        return true
     }
 
     #if compiler(>=6.3)
