@@ -9,7 +9,7 @@ enum ProcessUser {
         // Unsafe: the entry is the C library's, and is copied before any other lookup.
         guard let entry = unsafe getpwnam(name) else { return "there is no such user" }
         let (user, group) = unsafe (entry.pointee.pw_uid, entry.pointee.pw_gid)
-        guard unsafe setgroups(0, nil) == 0, setgid(group) == 0, setuid(user) == 0 else {
+        guard setgroups(0, nil) == 0, setgid(group) == 0, setuid(user) == 0 else {
             return errorName(errno)
         }
         return nil

@@ -4,7 +4,8 @@
 /// its parts belong to that thread. Reading order: `BenchOptions` (what can be asked for), `Plan` (the same, ready to
 /// run), `GeneratorState` (a core: fills lanes, takes replies; knows no ring), `GeneratorCore` (the loop around it),
 /// `BenchProgram` (starts the cores and adds up), `Summary`. `PauseProbe` tells the host's pauses from the server's stalls, and
-/// `RateSearch` makes many runs to find the highest rate under a latency bound.
+/// `RateSearch` makes many runs to find the highest rate under a latency bound. `Replay` sends a recording of MONITOR in place of
+/// drawn requests, and can compare two servers' replies.
 ///
 /// Everything that decides is pure: key draws, templates, pacing, skimming and verification are tested without a
 /// socket, and the loop runs over the simulated ring.

@@ -42,8 +42,11 @@ struct BenchCommand: ParsableCommand {
         })
     var cpus = defaults.cpus
 
-    @Option(help: "Total connections; with --cluster, per endpoint.")
-    var connections = defaults.connections
+    @Option(
+        help:
+            "Total connections; with --cluster, per endpoint. With --replay, the most at a time. (default: 50; with --replay, 1000)"
+    )
+    var connections: Int?
     @Option(help: "Requests per pipeline.")
     var pipeline = defaults.pipeline
     @Option(
@@ -121,7 +124,29 @@ struct BenchCommand: ParsableCommand {
     @Flag(help: "Print only errors.")
     var quiet = defaults.quiet
 
+    @OptionGroup(title: "Replay") var replay: ReplayFlags
     @OptionGroup(title: "TLS") var tls: TLSFlags
+
+    func validate() throws {
+        guard replay.replay != nil else { return }
+        guard wire != .memcached, cpus.count <= 1 else {
+            throw ValidationError("--replay speaks RESP, and runs on one CPU.")
+        }
+        let given: [Bool] = [
+            rate != nil, p99Under != nil, duration != nil, requests != nil, warmup != nil, keySize != nil,
+            populate, verify,
+            !command.isEmpty, pipeline != defaults.pipeline, keys != defaults.keys,
+            keyPrefix != defaults.keyPrefix,
+            mix.description != defaults.mix.description,
+            valueSize.description != defaults.valueSizes.description,
+            distribution.description != defaults.distribution.description,
+        ]
+        guard !given.contains(true) else {
+            throw ValidationError(
+                "With --replay the recording is the load: leave out the options that describe one, and use --speed."
+            )
+        }
+    }
 
     func run() throws {
         throw ExitCode(BenchProgram.run(options))
@@ -132,7 +157,9 @@ struct BenchCommand: ParsableCommand {
         (options.host, options.port, options.socket, options.wire) = (host, port, socket, wire)
         options.user = user
         (options.cluster, options.password, options.cpus) = (cluster, password, cpus)
-        (options.connections, options.pipeline) = (connections, pipeline)
+        (options.replay, options.pipeline) = (replay.options, pipeline)
+        options.connections =
+            connections ?? (options.replay == nil ? defaults.connections : ReplayOptions.connectionsByDefault)
         (options.rate, options.poisson, options.spin) = (rate, poisson, spin)
         (options.p99BoundNanos, options.probeCPUs, options.requests) = (
             p99Under, probeCpus?.numbers, requests

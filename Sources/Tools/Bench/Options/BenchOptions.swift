@@ -72,6 +72,9 @@ public struct BenchOptions: Sendable {
     /// Commands given as text, in place of `mix`.
     public var commands: [CommandText] = []
 
+    /// Set to send a recording, in place of the requests that the options above describe.
+    package var replay: ReplayOptions?
+
     /// Whether every key is written once before anything else.
     public var populate = false
     /// Whether values carry key and sequence, and answers are checked.

@@ -6,7 +6,7 @@ import Wire
 /// A run from start to end: looks up where the load goes, starts the cores, watches them, adds up what they counted.
 public enum BenchProgram {
     /// Runs the load and reports. The process's exit code: 0 if the server answered and nothing was wrong, else 1;
-    /// 2 if a search has found no rate.
+    /// 2 if a search has found no rate, or a replay differences.
     public static func run(_ options: BenchOptions) -> Int32 {
         Interrupts.block()
         allowFiles()
@@ -35,7 +35,11 @@ public enum BenchProgram {
     static func measure(_ options: BenchOptions) throws(OptionError) -> Summary {
         let cores = options.coreCount
         // Contradictions are found here, before anything starts.
-        _ = try Plan(options, core: 0, of: cores)
+        if options.replay == nil {
+            _ = try Plan(options, core: 0, of: cores)
+        } else {
+            try options.check(cores: cores)
+        }
         var source = MapSource(options)
         let map = try source.first()
         let watched = try probeCPUs(options)
@@ -139,25 +143,27 @@ struct CoreThread {
         _ core: Int, _ options: BenchOptions, _ board: RunBoard, _ run: UInt32
     ) -> Result<Tally, OptionError> {
         do throws(OptionError) {
-            let plan = try Plan(options, core: core, of: options.coreCount)
-            do throws(RingError) {
-                var configuration = RingConfiguration()
-                // Every lane may have a send and an answer to report at once.
-                while configuration.completionEntries < 4 * plan.lanesPerEndpoint,
-                    configuration.completionEntries < 65536
-                {
-                    configuration.completionEntries *= 2
-                }
-                let ring = try IORing.make(configuration, backend: .auto)
-                var generator = GeneratorCore(
-                    ring: ring, state: GeneratorState(plan, board: board, run: run))
-                generator.security = options.security
-                return .success(generator.run())
-            } catch {
-                throw OptionError("\(error)")
+            if let own = options.replay {
+                let replay = try Replay.open(options, own, board: board)
+                var loop = ReplayCore(ring: try makeRing(connections: options.connections), replay: replay)
+                return .success(try loop.run())
             }
+            let plan = try Plan(options, core: core, of: options.coreCount)
+            let ring = try makeRing(connections: plan.lanesPerEndpoint)
+            var generator = GeneratorCore(ring: ring, state: GeneratorState(plan, board: board, run: run))
+            generator.security = options.security
+            return .success(generator.run())
         } catch {
             return .failure(error)
         }
+    }
+
+    private static func makeRing(connections: Int) throws(OptionError) -> IORing {
+        var configuration = RingConfiguration()
+        // Every connection may have a send and an answer to report at once.
+        while configuration.completionEntries < 4 * connections, configuration.completionEntries < 65536 {
+            configuration.completionEntries *= 2
+        }
+        do { return try IORing.make(configuration, backend: .auto) } catch { throw OptionError("\(error)") }
     }
 }

@@ -66,7 +66,7 @@ struct MapSource {
         return SlotTable(listing)
     }
 
-    private static func address(_ endpoint: NodeAddress) throws(OptionError) -> RemoteAddress {
+    static func address(_ endpoint: NodeAddress) throws(OptionError) -> RemoteAddress {
         do throws(RemoteAddress.Failure) {
             return try RemoteAddress(host: endpoint.host, port: endpoint.port)
         } catch {

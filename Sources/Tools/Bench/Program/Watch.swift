@@ -24,6 +24,8 @@ struct Watch {
         self.board = board
         self.options = options
         self.source = source
+        // A replay starts by itself.
+        hasStarted = options.replay != nil
         showsProgress = !options.quiet && Output.isTerminal(2)
         startedAt = SystemClock.monotonic.nanoseconds
         shownAt = startedAt

@@ -8,10 +8,11 @@ extension Summary {
         members += totals
         members += [("latencyMicros", LatencyFigures(latency).json), ("percentiles", percentileCurve)]
         // How late requests left: beyond some µs the generator, not the server, was the limit.
-        if options.rate != nil {
+        if options.isOpenLoop {
             members.append(("sendDelayMicros", LatencyFigures(tally.lateness).json))
             members += [("outsidePauses", outsidePauses), ("probeError", probeError.map(JSON.text) ?? .null)]
         }
+        if let replay = tally.replay { members.append(("replay", replay.json)) }
         let commands = tally.commands.map { command in
             let figures = JSON.members([
                 ("operations", .integer(command.latency.totalCount)), ("keys", .integer(command.keys)),

@@ -12,16 +12,16 @@ extension Summary {
         }
         lines.append("")
         lines.append(row("latency, µs", ["p50", "p90", "p99", "p99.9", "max", "mean", "operations"]))
-        lines.append(row("all", LatencyFigures(latency), operations))
+        lines.append(row("all", LatencyFigures(latency), latency.totalCount))
         if let outside = tally.outsidePauses?.latency, outside.totalCount > 0 {
             lines.append(row("outside pauses", LatencyFigures(outside), outside.totalCount))
         }
-        if tally.commands.count > 1 {
+        if tally.commands.count > 1 || tally.replay != nil {
             for command in tally.commands {
                 lines.append(row(command.name, LatencyFigures(command.latency), command.latency.totalCount))
             }
         }
-        if options.rate != nil {
+        if options.isOpenLoop {
             lines.append(row("(sent late by)", LatencyFigures(tally.lateness), tally.lateness.totalCount))
         }
         lines.append("")
@@ -64,7 +64,7 @@ extension Summary {
         if tally.wrongAnswers > 0 { lines.append("WRONG ANSWERS: \(grouped(tally.wrongAnswers))") }
         for text in tally.wrongSamples { lines.append("  \(text)") }
         if options.verify, operations > 0, tally.wrongAnswers == 0 { lines.append("all answers verified") }
-        return lines
+        return lines + (tally.replay?.text(compares: options.replay?.compared != nil) ?? [])
     }
 
     /// The generator's own CPU time for one operation.

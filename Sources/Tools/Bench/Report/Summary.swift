@@ -18,12 +18,12 @@ public struct Summary: Sendable {
         for tally in tallies.dropFirst() { sum.add(tally) }
         tally = sum
         var all = CommandTally(name: "all").latency
-        for command in sum.commands { all.add(command.latency) }
+        for command in sum.commands where !command.waits { all.add(command.latency) }
         latency = all
     }
 
     /// Answers that were no errors, in the measured time.
-    public var operations: UInt64 { latency.totalCount }
+    public var operations: UInt64 { tally.commands.reduce(0) { $0 + $1.latency.totalCount } }
     /// From the first moment that counts to the last answer that does, but no less than the time that was asked for.
     var elapsedSeconds: Double {
         let seconds = Double(tally.lastMoment - min(tally.firstMoment, tally.lastMoment)) / 1e9
@@ -34,8 +34,11 @@ public struct Summary: Sendable {
     /// Answers that were wrong, of any kind.
     public var wrongAnswers: UInt64 { tally.wrongAnswers }
 
-    /// 0 if the server answered and nothing was wrong; errors alone are reported, not judged.
-    public var exitCode: Int32 { operations == 0 || wrongAnswers > 0 ? 1 : 0 }
+    /// 0 if the server answered and nothing was wrong; errors alone are reported, not judged. 2 if a replay has found differences.
+    public var exitCode: Int32 {
+        if tally.replay?.differences.isEmpty == false { return 2 }
+        return operations == 0 || wrongAnswers > 0 || tally.replay?.unreadableCount ?? 0 > 0 ? 1 : 0
+    }
 
     /// The share of the answered requests that were due around a pause; nil without a probe.
     var leftOutShare: Double? {

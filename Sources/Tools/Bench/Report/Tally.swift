@@ -7,6 +7,8 @@ struct CommandTally: Sendable {
     var latency: Histogram<UInt64>
     /// Keys asked for or written by them.
     var keys: UInt64 = 0
+    /// It has waited for other clients, so its latency says nothing of the server.
+    var waits = false
 
     init(name: String) {
         self.name = name
@@ -51,13 +53,16 @@ struct Tally: Sendable {
     var firstMoment = UInt64.max
     var lastMoment: UInt64 = 0
 
+    var errorKindsMax = Self.samplesMax
+    var replay: ReplayReport?
+
     static var samplesMax: Int { 10 }
 
     /// Notes `count` failures of one kind.
     mutating func fail(_ text: String, count: Int = 1) {
         errors += UInt64(count)
         let isKnown = errorSamples[text] != nil
-        if isKnown || errorSamples.count < Self.samplesMax { errorSamples[text, default: 0] += UInt64(count) }
+        if isKnown || errorSamples.count < errorKindsMax { errorSamples[text, default: 0] += UInt64(count) }
     }
 
     /// Notes an answer that cannot be right.

@@ -83,7 +83,7 @@ struct Plan: ~Copyable {
         return templates
     }
 
-    private static func greeting(_ options: BenchOptions) -> ([UInt8], Int) {
+    static func greeting(_ options: BenchOptions) -> ([UInt8], Int) {
         var text = ByteBuffer()
         var count = 0
         func say(_ words: [String]) {
