@@ -8,28 +8,19 @@ import pytest
 from support.settings import ROOT
 
 
-@pytest.mark.parametrize(("files", "arguments", "directory"), [
-    ([], [], "caller"),
-    (["caller/my.conf", "checkout/my.conf"], ["my.conf"], "caller"),
-    (["checkout/my.conf"], ["my.conf"], "checkout"),
-    (["checkout/dump.rdb"], [], "checkout"),
-    (["checkout/appendonlydir/appendonly.aof.manifest"], ["--appendonly", "yes"], "checkout"),
-    (["checkout/dump.rdb", "caller/dump.rdb"], [], "caller"),
-    (["checkout/dump.rdb"], ["--dir", "my data"], "caller"),
-    (["checkout/dump.rdb"], ["--dir=data"], "caller"),
-])
-def test_working_directory(tmp_path, files, arguments, directory):
+def test_the_node_runs_in_the_callers_directory(tmp_path):
+    arguments = ["my.conf", "--dir", "my data"]
     scripts = {"checkout/tuning/build": "", "checkout/tuning/setup": "", "checkout/.build/release/coronet": 'printf "%s\\n" "$PWD" "$@"'}
     (tmp_path / "caller").mkdir()
-    for name in [*files, *scripts]:
+    for name, script in scripts.items():
         path = tmp_path / name
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text(f"#!/bin/sh\n{scripts.get(name, '')}\n")
+        path.write_text(f"#!/bin/sh\n{script}\n")
         path.chmod(0o755)
     shutil.copy(ROOT / "tuning/start", tmp_path / "checkout/tuning")
     printed = subprocess.check_output(
         ["../checkout/tuning/start", *arguments], cwd=tmp_path / "caller", text=True, timeout=60)
-    assert printed.splitlines() == [str(tmp_path / directory), "node", *arguments]
+    assert printed.splitlines() == [str(tmp_path / "caller"), "node", *arguments]
 
 
 @pytest.mark.parametrize(("script", "command"), [("start", "node"), ("start-cluster", "cluster local")])
