@@ -246,7 +246,7 @@ def test_an_upgrade_loses_no_write_and_the_proxy_shows_no_error(cluster, folder,
 
 @pytest.mark.long
 def test_the_last_release_is_upgraded_and_rolled_back_under_writes(cluster, folder):
-    old = released.program(released.LATEST)
+    old = released.program()
     cluster.start(6, {"cluster-node-timeout": 15_000, "shutdown-timeout": 10, "appendonly": "yes"}, binary=old)
     cluster.form(primaries=3)
     before = roles(cluster)
@@ -259,7 +259,7 @@ def test_the_last_release_is_upgraded_and_rolled_back_under_writes(cluster, fold
 
 @pytest.mark.long
 def test_old_and_new_nodes_replace_each_other_after_a_crash(cluster):
-    old = released.program(released.LATEST)
+    old = released.program()
     primary, _, _, replica = (cluster.add(binary=binary, cores=2) for binary in (old, old, None, None))
     cluster.form(primaries=3)
     with ClusterLedger([primary, replica], confirm=True) as ledger:

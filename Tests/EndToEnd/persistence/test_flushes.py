@@ -252,7 +252,7 @@ def test_a_delayed_flush_survives_a_failover(start, cores, joins, is_cancelled):
 
 
 @pytest.mark.parametrize("peer", [
-    lambda: settings.REDIS, peers.redis8, peers.valkey9, pytest.param(lambda: released.program(released.LATEST), marks=pytest.mark.long)])
+    lambda: settings.REDIS, peers.redis8, peers.valkey9, pytest.param(released.program, marks=pytest.mark.long)])
 def test_other_servers_follow_and_load_a_delayed_flush(start, peer):
     primary = fill(with_port(start, {"appendonly": "yes"}, cores=2))
     replica = follow(start(binary=peer()), primary)

@@ -12,7 +12,7 @@ from support.waiting import wait_for
 DEADLINE = 4_000_000_000_000
 SIZES = {"small": 3, "large": 3000}
 NEWER = [peers.redis8, peers.valkey9]
-LAST_RELEASE = pytest.param(lambda: released.program(released.LATEST), marks=pytest.mark.long)
+LAST_RELEASE = pytest.param(released.program, marks=pytest.mark.long)
 
 
 def key(name):

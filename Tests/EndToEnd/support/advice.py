@@ -13,7 +13,7 @@ REPLICA_KINDS = {
     "redis7": lambda: settings.REDIS,
     "redis8": peers.redis8,
     "valkey9": peers.valkey9,
-    "released": lambda: released.program(released.LATEST),
+    "released": released.program,
 }
 
 

@@ -1,4 +1,4 @@
-"""The program of a released commit."""
+"""The program of the last release, 0.8.0."""
 
 import fcntl
 import os
@@ -10,24 +10,23 @@ import pytest
 
 from . import settings
 
-FIRST_WITH_CLUSTER = "58f2615"
-LATEST = "3cbeec3"
+COMMIT = "3cbeec3"
+VARIABLE = "CORONET_LATEST_RELEASE"
 
 
-def program(commit: str = FIRST_WITH_CLUSTER) -> str:
+def program() -> str:
     """The program that the environment names, or else a debug build from this repository's history, which takes some minutes once."""
-    variable = "CORONET_LATEST_RELEASE" if commit == LATEST else "CORONET_RELEASED"
-    if given := os.environ.get(variable):
+    if given := os.environ.get(VARIABLE):
         return given
-    built = settings.PEERS / f"coronet-{commit}"
+    built = settings.PEERS / f"coronet-{COMMIT}"
     settings.PEERS.mkdir(parents=True, exist_ok=True)
     with open(f"{built}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if built.exists():
             return str(built)
-        archive = subprocess.run(["git", "-C", settings.ROOT, "archive", commit], capture_output=True)
+        archive = subprocess.run(["git", "-C", settings.ROOT, "archive", COMMIT], capture_output=True)
         if archive.returncode != 0:
-            pytest.skip(f"this checkout lacks commit {commit}: set {variable} to its program")
+            pytest.skip(f"this checkout lacks commit {COMMIT}: set {VARIABLE} to its program")
         with tempfile.TemporaryDirectory() as folder:
             subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
             # Today's script, which takes half the time of plain `swift build`.

@@ -244,7 +244,7 @@ def test_core_ports_are_turned_on_and_off_in_a_running_cluster(site: Site) -> No
 
 def test_the_peer_name_is_in_the_configuration_only_if_it_is_set(site: Site) -> None:
     site.render()
-    assert "tls-expected-peer-name" not in site.text("a"), "older nodes do not know the directive"
+    assert "tls-expected-peer-name" not in site.text("a")
     site.variables["coronet_peer_name"] = "node.cache.test"
     assert site.render()["written"] == ["127.0.0.1.crt", "127.0.0.1.key"]
     assert "\ntls-expected-peer-name node.cache.test\n" in site.text("a")
