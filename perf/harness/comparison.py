@@ -26,7 +26,8 @@ NO_REGRESSION, REGRESSION, INCOMPARABLE, CANNOT_TELL = 0, 1, 2, 3
 THRESHOLD = 0.10
 CPU, UNDER_BOUND = "cpuMicrosPerOperation", "microsPerOperationUnderBound"
 # Kind of scenario -> the time that is judged whether or not the scenario has a budget.
-TIMES = {"cost": CPU, "production": CPU, "scaling": CPU, "defaults": CPU, "full": CPU, "commands": CPU, "loaded": UNDER_BOUND}
+TIMES = {"cost": CPU, "production": CPU, "scaling": CPU, "defaults": CPU, "full": CPU, "commands": CPU, "replay": CPU,
+         "loaded": UNDER_BOUND}
 # What CPU time is set against, in this order of liking.
 REFERENCES = ("floor", "redis", "memcached", "valkey")
 RELATIVE = (CPU, UNDER_BOUND)

@@ -9,7 +9,7 @@ from pathlib import Path
 DIRECTORY = Path(__file__).resolve().parents[1] / "scenarios"
 SERVERS = ("coronet", "redis", "memcached", "floor")
 KINDS = ("cost", "count", "latency", "memory", "idle", "expiry", "snapshot", "load", "steady", "generator", "pauses", "resident", "waste",
-         "loaded", "production", "scaling", "defaults", "full")
+         "loaded", "production", "scaling", "defaults", "full", "replay")
 TOOLS = ("bench", "redis-benchmark", "least", "prepared")
 
 

@@ -52,6 +52,8 @@ COLUMNS = {
                  ("client's preemptions/op", "clientPreemptionsPerOperation", "exact"), ("µs/op", "cpuMicrosPerOperation", "short")],
     "full": [("µs/op", "cpuMicrosPerOperation", "short"), ("op/s", "operationsPerSecond", "count"),
              ("writes that evict", "evictingShare", "percent"), ("resident", "residentBytes", "bytes")],
+    "replay": [("µs/op", "cpuMicrosPerOperation", "short"), ("op/s", "operationsPerSecond", "count"), ("p99 µs", "latencyMicrosP99", "short"),
+               ("errors", "errors", "count"), ("generator's CPU µs/op", "generatorMicrosPerOperation", "short")],
     "waste": [("used", "usedBytes", "bytes"), ("resident", "residentBytes", "bytes"), ("resident / used", "residentPerUsed", "exact")],
 }
 COLUMNS["steady"] = COLUMNS["latency"] + [("CPU µs/op", "cpuMicrosPerOperation", "short"), ("evicted", "evictedKeys", "count"),

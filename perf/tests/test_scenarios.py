@@ -40,7 +40,7 @@ def read(tmp_path):
 def test_all_files_are_good(short):
     found = scenario.load_all(short=short)
     assert len(found) >= 13
-    assert {each.kind for each in found} == set(scenario.KINDS)
+    assert {each.kind for each in found} == set(scenario.KINDS) - {"replay"}  # its scenario is made from a recording
 
 
 def test_a_cell_inherits_the_shared_load(read):
