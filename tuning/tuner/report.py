@@ -70,7 +70,7 @@ def tables(knobs: list) -> str:
     """The README's tables: one a group, one row a knob."""
     lines = []
     for group in dict.fromkeys(knob.group for knob in knobs):
-        lines += [f"### {group}", "", "| Setting | Value | Purpose | Measured effect | Undo |", "|---|---|---|---|---|"]
+        lines += [f"### {group}", "", "| Setting | Value | Meaning |", "|---|---|---|"]
         for knob in knobs:
             if knob.group == group:
                 lines.append(f"| {' | '.join(_row(knob))} |")
@@ -84,4 +84,6 @@ def _row(knob: Knob) -> list:
         if knob.value(mode) != knob.value(before):
             values += f"; {mode}: `{knob.value(mode)}`"
     flags = " (advice only)" if knob.way == "print" else " (resets the link)" if knob.resets_link else ""
-    return [cell.replace("|", "\\|") for cell in (f"`{knob.name}`{flags}", values, f"{knob.what} {knob.why}", knob.measured, knob.undo)]
+    has_figures = any(character.isdigit() for character in knob.measured) and not knob.measured.startswith("Not measured")
+    meaning = f"{knob.what} {knob.measured}" if has_figures else knob.what
+    return [cell.replace("|", "\\|") for cell in (f"`{knob.name}`{flags}", values, meaning)]
