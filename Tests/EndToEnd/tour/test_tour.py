@@ -13,6 +13,7 @@ import redis
 
 from support import settings, tls
 from support.cluster import admin, eventually
+from support.memcached import Command
 from support.metrics import Port
 from support.ports import free_port
 from support.postgres import Postgres
@@ -50,6 +51,21 @@ def test_protocols(start):
     memcached = pymemcache.Client(("127.0.0.1", port), default_noreply=False)
     assert memcached.set("greeting", "hello") and memcached.raw_command("mg greeting s") == b"HD s5"
     assert [client(server, protocol=version).get("greeting") for version in (2, 3)] == ["hello", "hello"]
+
+
+def test_memcached_with_its_own_flags():
+    with Command("-l", "127.0.0.1", "-p", "{port}", "-m", "128") as server:
+        memcached = pymemcache.Client(server.memcached, default_noreply=False)
+        assert memcached.set("greeting", "hello") and memcached.get("greeting") == b"hello"
+        assert memcached.stats()[b"limit_maxbytes"] == 128 << 20
+
+
+def test_replay(start, tmp_path):
+    first, second = start(), start()
+    (recording := tmp_path / "monitor.txt").write_text('1700000000.000000 [0 127.0.0.1:50000] "INCR" "visits"\n')
+    line = [settings.CORONET, "bench", "--port", str(first.port), "--replay", recording, "--yes"]
+    subprocess.run([*line, "--compare", f"127.0.0.1:{second.port}"], check=True, timeout=60)
+    assert [client(server).get("visits") for server in (first, second)] == ["1", "1"]
 
 
 def test_data(start):
