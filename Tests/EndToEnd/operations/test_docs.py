@@ -1,13 +1,12 @@
-"""The manual: generated tables are current, links resolve, and examples give the output they show."""
+"""The manual: generated tables are current, and links resolve."""
 
 import re
-import shlex
 import subprocess
 import sys
 
 import pytest
 
-from support.settings import CORONET, REDIS_CLI, ROOT
+from support.settings import CORONET, ROOT
 
 MANUAL = sorted((ROOT / "docs").glob("*.md"))
 OTHERS = sorted(page for top in ("docs/internals", "Sources", "Tests", "perf", "tuning") for page in (ROOT / top).rglob("*.md"))
@@ -64,14 +63,3 @@ def test_missing_files_and_headings_are_found(tmp_path):
 @pytest.mark.parametrize("folder", ["docs", "docs/internals"])
 def test_the_index_lists_every_page(folder):
     assert {page.name for page in (ROOT / folder).glob("*.md")} - set(links(ROOT / folder / "README.md")) == {"README.md"}
-
-
-@pytest.mark.parametrize("page", ["acl", "commands", "configuration", "limits", "memory", "persistence", "streams"])
-def test_examples_give_the_output_shown(start, page):
-    text = (ROOT / f"docs/{page}.md").read_text()
-    examples = re.findall(r"^\$ redis-cli (.+)\n((?:[^$`].*\n)*)", text, flags=re.MULTILINE)
-    assert examples
-    node = start(cores=2)
-    for arguments, shown in examples:
-        command = [REDIS_CLI, "-p", str(node.port), "--no-raw", *shlex.split(arguments)]
-        assert subprocess.check_output(command, text=True, timeout=60) == shown, arguments

@@ -8,7 +8,6 @@ import os
 import re
 import signal
 import socket
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -17,6 +16,7 @@ from support import settings
 from support.cluster import DIRECTIVES, FAILURE_DETECTION, eventually
 from support.ports import free_port
 from support.slots import slot
+from support.terminal import Terminal
 
 TUTORIAL = (settings.ROOT / "docs/tutorial.md").read_text()
 NODE_TIMEOUT = "cluster-node-timeout"
@@ -44,35 +44,6 @@ def steps(node_ports, proxy_port):
     text = text.replace("$ redis-cli", "$ redis-cli --no-raw")
     for language, block in re.findall(r"```(\w+)\n(.*?)```", text, flags=re.DOTALL):
         yield from [(block, None)] if language == "sh" else re.findall(r"^\$ (.+)\n((?:[^$].*\n)*)", block, flags=re.MULTILINE)
-
-
-class Terminal:
-    """A shell that ends at the first command that fails."""
-
-    def __init__(self, directory):
-        self.shell = subprocess.Popen(["bash", "-e"], cwd=directory, env={**os.environ, "TMPDIR": str(directory)}, text=True,
-                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True)
-
-    def type(self, command):
-        print(f"$ {command}")
-        print(f"{{ {command}\n}} </dev/null; echo PROMPT", file=self.shell.stdin, flush=True)
-
-    def read(self, until="PROMPT"):
-        output = ""
-        while not (line := self.shell.stdout.readline()).startswith(until):
-            assert line, f"the command failed:\n{output}"
-            output += line
-        print(output)
-        return output
-
-    def run(self, command):
-        self.type(command)
-        return self.read()
-
-    def close(self):
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.shell.pid, signal.SIGKILL)
-        self.shell.communicate()
 
 
 @pytest.fixture

@@ -1,0 +1,38 @@
+"""A reader's terminal, for the tests that type the manual's commands."""
+
+import contextlib
+import os
+import signal
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+
+class Terminal:
+    """A shell that ends at the first command that fails. `prefix` is a command that runs the shell."""
+
+    def __init__(self, directory: Path, prefix: Sequence[str] = ()) -> None:
+        self.shell = subprocess.Popen([*prefix, "bash", "-e"], cwd=directory, env={**os.environ, "TMPDIR": str(directory)}, text=True,
+                                      stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True)
+
+    def type(self, command: str) -> None:
+        print(f"$ {command}")
+        print(f"{{ {command}\n}} </dev/null; echo PROMPT", file=self.shell.stdin, flush=True)
+
+    def read(self, until: str = "PROMPT") -> str:
+        assert self.shell.stdout
+        output = ""
+        while not (line := self.shell.stdout.readline()).startswith(until):
+            assert line, f"the command failed:\n{output}"
+            output += line
+        print(output)
+        return output
+
+    def run(self, command: str) -> str:
+        self.type(command)
+        return self.read()
+
+    def close(self) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.shell.pid, signal.SIGKILL)
+        self.shell.communicate()
