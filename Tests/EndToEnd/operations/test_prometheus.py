@@ -30,7 +30,8 @@ def test_the_configuration_is_valid_and_every_alert_has_a_runbook_and_a_test():
     alerts = re.findall(r"- alert: (\w+)", RULES)
     assert sorted(alerts) == sorted(re.findall(r'alertname="(\w+)"', (FOLDER / "alerts-test.yml").read_text()))
     assert RULES.count("runbook: |") == len(alerts)
-    assert [alert for alert in alerts if alert not in (settings.ROOT / "docs/monitoring.md").read_text()] == []
+    named = {name for page in (settings.ROOT / "docs").glob("*.md") for name in re.findall(r"`(Coronet\w+)`", page.read_text())}
+    assert named - {*alerts, "CoronetCache", "CoronetClient"} == set()
 
 
 @contextlib.contextmanager
