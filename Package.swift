@@ -119,8 +119,6 @@ let package = Package(
     name: "coronet",
     products: [
         .executable(name: "coronet", targets: ["coronet"]),
-        // For perf/micro, a package of its own that measures the same modules.
-        .library(name: "Engine", targets: ["Memory", "Wire", "Reactor", "Keyspace", "Commands"]),
         // For applications. They need none of the server's C libraries.
         .library(name: "CoronetClient", targets: ["CoronetClient"]),
         .library(name: "CoronetCache", targets: ["CoronetCache"]),
@@ -171,16 +169,16 @@ let package = Package(
             ]),
 
         // The layers, bottom to top. Arrows point down only.
-        module("Engine/Memory", ["CShims"]),
-        module("Engine/Wire", ["CShims"]),
-        module("Engine/Reactor", ["CShims", containers]),
-        module("Engine/CacheTables", ["Wire"]),
-        module("Engine/Keyspace", ["CacheTables", "Memory"]),
+        module("Engine/Memory", ["CShims"], for: .speed),
+        module("Engine/Wire", ["CShims"], for: .speed),
+        module("Engine/Reactor", ["CShims", containers], for: .speed),
+        module("Engine/CacheTables", ["Wire"], for: .speed),
+        module("Engine/Keyspace", ["CacheTables", "Memory"], for: .speed),
         module(
-            "Engine/Durability", ["CShims", "CacheTables", "Keyspace", "Wire"],
+            "Engine/Durability", ["CShims", "CacheTables", "Keyspace", "Wire"], for: .speed,
             exclude: ["Recovery/Recovery.md"]),
-        module("Engine/Memcached", ["Wire"]),
-        module("Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"]),
+        module("Engine/Memcached", ["Wire"], for: .speed),
+        module("Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"], for: .speed),
 
         module("Protocols/ReplicationProtocol", ["Wire"], for: .speed),
         module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"], for: .speed),
@@ -336,6 +334,19 @@ let package = Package(
         .testTarget(name: "TidyTests", swiftSettings: house), simulation,
     ]
 )
+
+// Only on request, so that nobody else fetches or builds the benchmark library.
+if Context.environment["CORONET_MICRO"] != nil {
+    // Without its traits: they put an allocator and a runtime of their own between us and what is measured.
+    package.dependencies.append(
+        .package(url: "https://github.com/ordo-one/benchmark", from: "1.38.1", traits: []))
+    package.targets.append(
+        .executableTarget(
+            name: "MicroBenchmarks",
+            dependencies: ["Commands", "Keyspace", "Wire", .product(name: "Benchmark", package: "benchmark")],
+            path: "perf/micro/Benchmarks/MicroBenchmarks", swiftSettings: house,
+            plugins: [.plugin(name: "BenchmarkPlugin", package: "benchmark")]))
+}
 
 // SwiftPM rebuilds a target only when a module that it names has changed. Tests also use the types of the modules below theirs, and
 // would keep an old layout of those.

@@ -82,7 +82,7 @@ SWIFT = [
     Row("", builds="shop"),
 ]
 # The folder of each Swift program that is in a package of its own.
-PACKAGES = {"MicroBenchmarks": "micro", "client-bench": "shop", "shop": "shop"}
+PACKAGES = {"client-bench": "shop", "shop": "shop"}
 
 
 def name(row):
@@ -124,7 +124,8 @@ def built(product):
     if product in ("", "cluster-scale"):
         return ""
     if product not in PACKAGES:
-        subprocess.run([ROOT / "tuning/build", "-c", "release", "--product", product], cwd=ROOT, check=True)
+        environment = os.environ | ({"CORONET_MICRO": "1"} if product == "MicroBenchmarks" else {})
+        subprocess.run([ROOT / "tuning/build", "-c", "release", "--product", product], cwd=ROOT, env=environment, check=True)
         return servers.RELEASE / product
     # A debug build shows as well that it compiles, in a fraction of the time.
     package, scratch = ROOT / "perf" / PACKAGES[product], ROOT / ".build-perf" / f"debug-{PACKAGES[product]}"

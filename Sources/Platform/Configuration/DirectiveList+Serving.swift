@@ -92,10 +92,6 @@ extension Directive {
             "microseconds from which a turn of a core's loop is slow, and is counted by its longest phase; 0 disables the timing"
         ),
         .init(
-            "core-borrowing", .flag, "yes", .live,
-            .accepted("a shard changes hands only by a message that its owner answers"), .cores,
-            "run short commands on a sleeping core's shard instead of waking that core"),
-        .init(
             "ring-entries", .powerOfTwo(64...32768), "1024", .atStart, .honoured, .cores,
             "size of each core's io_uring submission queue"),
         .init(

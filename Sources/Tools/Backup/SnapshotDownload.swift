@@ -17,7 +17,6 @@ package final class SnapshotDownload {
     private let path: String
     private let sum = SHA256Sum()
     private var transfer = SnapshotTransfer()
-    private var input = ByteBuffer()
     private var block = ByteBuffer()
     private var writtenBytes = 0
 
@@ -29,8 +28,7 @@ package final class SnapshotDownload {
     package var isComplete: Bool { transfer.isComplete }
     package var receivedBytes: Int { transfer.receivedBytes }
 
-    package func take(_ bytes: ArraySlice<UInt8>) throws {
-        input.append(bytes)
+    package func take(from input: inout ByteBuffer) throws {
         do { try transfer.take(from: &input) { block.append($0) } } catch {
             throw SourceFailure(description: error.text)
         }

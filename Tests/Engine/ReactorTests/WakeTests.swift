@@ -5,15 +5,23 @@ import Testing
 @testable import Reactor
 
 /// What two cores of a stress run share with their test.
-@available(*, deprecated)
 private final class Meeting: Sendable {
-    let streets = [Mailbox(capacity: 64), Mailbox(capacity: 64)]
+    let posts = [Post(), Post()]
     let bells = [Doorbell(), Doorbell()]
     let handles = [Handle(), Handle()]
     let lostWakes = Atomic<Int>(0)
     let sleeps = Atomic<Int>(0)
     let announcements = Atomic<Int>(0)
     let wakes = Atomic<Int>(0)
+
+    /// Stands in for a mailbox: the number of messages that one core has published.
+    final class Post: Sendable {
+        private let published = Atomic<UInt64>(0)
+
+        var count: UInt64 { published.load(ordering: .acquiring) }
+
+        func publish(upTo count: UInt64) { published.store(count, ordering: .releasing) }
+    }
 
     final class Handle: Sendable {
         let value = Atomic<Int32>(-1)
@@ -42,7 +50,6 @@ private final class Race: Sendable {
 @Suite(EachBackend()) struct WakeTests {
     /// Two cores send each other tokens; a core with nothing to do sleeps without a deadline of its own. The two
     /// seconds it gives the ring are only there to turn a lost wake-up into a failure instead of a hang.
-    @available(*, deprecated)
     @Test(.enabled(if: TestTier.isLong), arguments: [1 as UInt64, 2, 3])
     func noWakeUpIsLost(seed: UInt64) throws {
         let meeting = Meeting()
@@ -63,15 +70,13 @@ private final class Race: Sendable {
     }
 
     /// Sends `messages` in bursts, each burst after the peer's answer to the last, and answers the peer's.
-    @available(*, deprecated)
     private static func core(
         _ me: Int, _ backend: IOBackend, _ meeting: Meeting, _ messages: UInt64, _ seed: UInt64
     ) {
         do {
             var ring = try IORing.make(.small, backend: backend)
             var events = EventBatch(capacity: 16)
-            var out = Mailbox.Producer(meeting.streets[me])
-            var incoming = Mailbox.Consumer(meeting.streets[1 - me])
+            let (out, incoming) = (meeting.posts[me], meeting.posts[1 - me])
             var random = SimulatedRandom(seed: seed)
             meeting.handles[me].value.store(ring.wakeHandle.rawValue, ordering: .releasing)
             var peer: Int32 = -1
@@ -81,22 +86,20 @@ private final class Race: Sendable {
             var read: UInt64 = 0
             var burst = 1
             while sent < messages || read < messages {
-                while let value = take(&incoming) {
-                    precondition(value == read, "messages come in order")
-                    read += 1
-                }
-                incoming.release()
+                read = incoming.count
                 // At most a burst ahead of the other: so both come to sleep now and then.
-                while sent < messages && sent < read + UInt64(burst) && put(sent, &out) { sent += 1 }
+                let sentBefore = sent
+                sent = max(sent, min(messages, read + UInt64(burst)))
                 if random.once(in: 4) { burst = 1 + random.below(40) }
-                if out.publish() && meeting.bells[1 - me].claim() {
+                out.publish(upTo: sent)
+                if sent > sentBefore && meeting.bells[1 - me].claim() {
                     meeting.wakes.add(1, ordering: .relaxed)
                     ring.wake(WakeHandle(rawValue: peer))
                 }
                 if sent == messages && read == messages { break }
                 meeting.bells[me].announceSleep()
                 meeting.announcements.add(1, ordering: .relaxed)
-                if incoming.hasMessage || (sent < messages && sent < read + UInt64(burst)) {
+                if incoming.count > read || (sent < messages && sent < read + UInt64(burst)) {
                     meeting.bells[me].announceAwake()
                     ring.turn(until: .past, into: &events)
                 } else {
@@ -104,7 +107,7 @@ private final class Race: Sendable {
                     let before = ring.now()
                     ring.turn(until: before.advanced(byMillis: 2000), into: &events)
                     meeting.bells[me].announceAwake()
-                    if ring.now().nanoseconds(since: before) >= 1_900_000_000 && incoming.hasMessage {
+                    if ring.now().nanoseconds(since: before) >= 1_900_000_000 && incoming.count > read {
                         meeting.lostWakes.add(1, ordering: .relaxed)
                     }
                 }
@@ -118,30 +121,24 @@ private final class Race: Sendable {
 
     /// The four steps of `Doorbell` alone, on two processors at once, round after round: in no round may the
     /// consumer see no message and the producer see nobody asleep.
-    @available(*, deprecated)
     @Test(.enabled(if: TestTier.isLong)) func sleeperAndProducerNeverMissEachOther() throws {
         let rounds = 200_000
         let meeting = Meeting()
         let race = Race()
         let consumer = try PinnedThread(name: "consumer", cpu: Affinity.allowedCPUs().first) {
-            var incoming = Mailbox.Consumer(meeting.streets[0])
             for round in 1...rounds {
                 race.meet(round)
                 meeting.bells[0].announceSleep()
-                let slept = !incoming.hasMessage
+                let slept = meeting.posts[0].count < round
                 race.slept.store(slept, ordering: .relaxed)
                 race.meet(round)
                 meeting.bells[0].announceAwake()
-                while take(&incoming) != nil {}
-                incoming.release()
             }
         }
         let producer = try PinnedThread(name: "producer", cpu: Affinity.allowedCPUs().last) {
-            var out = Mailbox.Producer(meeting.streets[0])
             for round in 1...rounds {
-                while !put(UInt64(round), &out) {}
                 race.meet(round)
-                _ = out.publish()
+                meeting.posts[0].publish(upTo: UInt64(round))
                 let woke = meeting.bells[0].claim()
                 race.meet(round)
                 if !woke && race.slept.load(ordering: .relaxed) {

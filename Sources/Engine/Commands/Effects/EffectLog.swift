@@ -52,23 +52,6 @@ public struct EffectLog: ~Copyable {
     /// Bytes not taken yet.
     public var count: Int { writer.buffer.count }
 
-    /// What follows stands at the start of a file of its own.
-    public mutating func beginFile() {
-        selected = -1
-        markedSecond = 0
-    }
-
-    /// The whole stream of one call on whole databases, for a file of its own; nil if the call is in error.
-    public static func wholeCall(_ call: borrowing Call) -> ByteBuffer? {
-        if Keys.wouldFail(call) { return nil }
-        var log = EffectLog()
-        log.begin(call.arguments.count, in: call.database, at: call.now)
-        for index in 0..<call.arguments.count { log.word(call.arguments[index]) }
-        var bytes = ByteBuffer()
-        swap(&bytes, &log.writer.buffer)
-        return bytes
-    }
-
     // MARK: Batches for the journal
 
     /// An empty batch.

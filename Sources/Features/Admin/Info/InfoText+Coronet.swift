@@ -29,13 +29,9 @@ extension InfoText {
         field("multi_shard_calls", report.sum(\.counters.multiShardCalls))
         field("hand_overs", report.sum(\.counters.handOvers))
         field("connections_migrated", report.sum(\.counters.connectionsMigrated))
-        // No read is repeated. The field stays for programs that name it.
-        field("gatherings_repeated", 0)
         field("requests_delayed_by_calls", report.sum(\.counters.requestsDelayedByCalls))
         field("wakes_sent", report.sum(\.counters.wakesSent))
         field("wakes_received", report.sum(\.counters.wakeUps))
-        // No core runs another core's turn. The field stays for programs that read it.
-        field("borrowed_turns", 0)
         append(report.features.caching)
         if let method = report.features.aofCommitMethod { field("log_commit_method", method) }
         field("monitors", report.sum(\.monitors))

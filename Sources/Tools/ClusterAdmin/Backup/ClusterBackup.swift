@@ -121,7 +121,8 @@ package final class ClusterBackup {
         try stream.send(Array("*1\r\n$4\r\nSYNC\r\n".utf8))
         defer { show(true) }
         while !download.isComplete {
-            try download.take(try stream.receive())
+            try stream.fill()
+            try download.take(from: &stream.connection.input)
             show(false)
         }
         guard isReplica else { return }

@@ -6,6 +6,10 @@ import Wire
 /// A blocking RESP connection with a time limit on every request. It uses no ring, so a cluster can be managed
 /// from a machine without io_uring. After an error it must not be used again.
 package final class NodeConnection {
+    package struct NotRESP: Error, CustomStringConvertible {
+        package let description = "the reply is not in the Redis protocol; is this the node's client port?"
+    }
+
     /// CLUSTER NODES of 1,000 nodes with scattered slots is below 1 MB.
     private static let replyBytesMax = 16 << 20
 
@@ -14,6 +18,9 @@ package final class NodeConnection {
     private let descriptor: Int32
     private var session: BlockingSession?
     private var limitMillis: Int
+    /// What has come and has not been read.
+    package var input = ByteBuffer()
+    private var chunk = [UInt8](repeating: 0, count: 16 << 10)
 
     /// Tries each address of the host in turn, IPv4 first.
     init(to address: NodeAddress, tls: TLSContext? = nil, timeoutMillis: Int) throws {
@@ -50,6 +57,9 @@ package final class NodeConnection {
             of: descriptor, micros: 1_000_000 / pollsPerSecond, options: [SO_RCVTIMEO])
     }
 
+    /// Sets how much one `poll` adds to `input` at most.
+    package func setReceiveSize(bytes: Int) { chunk = [UInt8](repeating: 0, count: bytes) }
+
     /// Sends one command. An error reply is returned, not thrown.
     func request(_ words: [String]) throws -> Reply {
         try pipeline([words.map { Array($0.utf8) }])[0]
@@ -63,7 +73,19 @@ package final class NodeConnection {
             for word in words { rest += Array("$\(word.count)\r\n".utf8) + word + [13, 10] }
         }
         try send(rest)
-        return try receiveReplies(commands.count)
+        let deadline = SystemClock.monotonic.advanced(byMillis: UInt64(limitMillis))
+        var replies: [Reply] = []
+        try read(commands.count) {
+            guard SystemClock.monotonic < deadline else { throw Self.failure(EAGAIN, limitMillis) }
+            try fill()
+            guard input.count <= Self.replyBytesMax else {
+                throw AdminError("the reply is larger than \(Self.replyBytesMax >> 20) MB")
+            }
+        } body: {
+            guard let reply = try? Reply($0) else { throw NotRESP() }
+            replies.append(reply)
+        }
+        return replies
     }
 
     package func send(_ bytes: [UInt8]) throws {
@@ -79,55 +101,51 @@ package final class NodeConnection {
         }
     }
 
-    private func receiveReplies(_ wanted: Int) throws -> [Reply] {
-        var replies: [Reply] = []
-        let deadline = SystemClock.monotonic.advanced(byMillis: UInt64(limitMillis))
-        let notRESP = AdminError("the reply is not in the Redis protocol; is this the node's client port?")
-        var received = ByteBuffer()
-        var parser = ReplyParser()
-        var chunk = [UInt8](repeating: 0, count: 16384)
-        while SystemClock.monotonic < deadline {
-            let count = try receive(into: &chunk)
-            if count == 0 { throw AdminError("the server closed the connection") }
-            received.append(chunk[..<count])
-            guard received.count <= Self.replyBytesMax else {
-                throw AdminError("the reply is larger than \(Self.replyBytesMax >> 20) MB")
-            }
-            while true {
-                let outcome = parser.next(received.bytes)
-                if case .failure = outcome { throw notRESP }
+    /// Shows so many replies to `body`, which must not use this connection.
+    /// - Parameter waitForMore: adds to `input`, or throws.
+    package func read(
+        _ count: Int, limits: ReplyParser.Limits = .default, waitForMore: () throws -> Void,
+        body: (RawSpan) throws -> Void
+    ) throws {
+        var parser = ReplyParser(limits: limits)
+        var left = count
+        while left > 0 {
+            var used = 0
+            while left > 0, used < input.count {
+                let outcome = parser.next(input.bytes.from(used))
+                if case .failure = outcome { throw NotRESP() }
                 guard case .reply(_, let length) = outcome else { break }
-                do { replies.append(try Reply(received.bytes.extracting(0..<length))) } catch {
-                    throw notRESP
-                }
-                if replies.count == wanted { return replies }
-                received.removePrefix(length)
+                try input.withBytes { try body($0.extracting(used..<used + length)) }
+                (used, left) = (used + length, left - 1)
             }
+            input.removePrefix(used)
+            if left > 0 { try waitForMore() }
         }
-        throw Self.failure(EAGAIN, limitMillis)
     }
 
-    /// Returns how many bytes have come; 0 once the server has closed the connection.
-    func receive(into chunk: inout [UInt8]) throws -> Int {
-        guard let count = try poll(into: &chunk) else {
-            throw session == nil
-                ? Self.failure(EAGAIN, limitMillis) : Self.failure(.socket(errno: EAGAIN), limitMillis)
-        }
-        return count
+    /// Adds at least one byte to `input`.
+    func fill() throws {
+        guard try poll() == 0 else { return }
+        throw session == nil
+            ? Self.failure(EAGAIN, limitMillis) : Self.failure(.socket(errno: EAGAIN), limitMillis)
     }
 
-    /// As `receive`, but nil if nothing has come within the time limit.
-    package func poll(into chunk: inout [UInt8]) throws -> Int? {
+    /// Adds to `input` what comes within the time limit, and returns how much that is.
+    package func poll() throws -> Int {
+        let count: Int
         if let session {
-            do { return try session.receive(into: &chunk) } catch {
-                if case .socket(errno: EAGAIN) = error { return nil }
+            do { count = try session.receive(into: &chunk) } catch {
+                if case .socket(errno: EAGAIN) = error { return 0 }
                 throw Self.failure(error, limitMillis)
             }
+        } else {
+            count = TimedSocket.receive(into: &chunk, from: descriptor)
+            if count < 0, errno == EAGAIN { return 0 }
+            if count < 0 { throw Self.failure(errno, limitMillis) }
         }
-        let count = TimedSocket.receive(into: &chunk, from: descriptor)
-        if count >= 0 { return count }
-        if errno == EAGAIN { return nil }
-        throw Self.failure(errno, limitMillis)
+        guard count > 0 else { throw AdminError("the server closed the connection") }
+        input.append(chunk[..<count])
+        return count
     }
 
     // Safe: the resolver's list is read only until it is freed, and each call gets a buffer with its true size.
@@ -199,4 +217,9 @@ package final class NodeConnection {
                 ? "no answer within \(millis < 1000 ? "\(millis) ms" : "\(millis / 1000) s")"
                 : errorName(code))
     }
+}
+
+extension ByteBuffer {
+    /// A span cannot borrow a property of a class, so this borrows the buffer for one call.
+    package func withBytes<Value>(_ body: (RawSpan) throws -> Value) rethrows -> Value { try body(bytes) }
 }

@@ -1,15 +1,14 @@
-import Backup
 import Wire
 
 /// A connection of its own for bulk data, on which a node may be silent for long. Every error names the node.
 final class NodeStream {
     private let address: NodeAddress
-    private let connection: NodeConnection
-    private let replies = ReplyTally()
-    private var chunk = [UInt8](repeating: 0, count: 256 << 10)
+    let connection: NodeConnection
+    private var awaitedCount = 0
 
     init(_ connection: NodeConnection, to address: NodeAddress) {
         (self.connection, self.address) = (connection, address)
+        connection.setReceiveSize(bytes: 256 << 10)
     }
 
     /// Runs a command. An error reply is thrown.
@@ -22,24 +21,24 @@ final class NodeStream {
 
     /// - Parameter count: the replies that `awaitReplies` is to read.
     func send(_ commands: [UInt8], expecting count: Int = 0) throws {
-        replies.expect(count)
+        awaitedCount += count
         try named { try connection.send(commands) }
     }
 
     /// Throws the first error among them.
     func awaitReplies() throws {
-        while replies.awaited > 0 {
-            guard let error = replies.take(try receive()) else { continue }
-            throw AdminError("\(address) refused a key: \(error)")
+        var refusal: String?
+        try named {
+            try connection.read(exchange(&awaitedCount, with: 0), waitForMore: connection.fill) { reply in
+                guard refusal == nil, reply.byte(at: 0) == UInt8(ascii: "-") else { return }
+                refusal = reply.extracting(1..<reply.byteCount - 2).text
+            }
         }
+        if let refusal { throw AdminError("\(address) refused a key: \(refusal)") }
     }
 
-    /// The next bytes, at least one.
-    func receive() throws -> ArraySlice<UInt8> {
-        let count = try named { try connection.receive(into: &chunk) }
-        guard count > 0 else { throw AdminError("\(address): the server closed the connection") }
-        return chunk[..<count]
-    }
+    /// Adds at least one byte to the connection's input.
+    func fill() throws { try named(connection.fill) }
 
     private func named<Value>(_ body: () throws -> Value) throws -> Value {
         do { return try body() } catch { throw AdminError("\(address): \(error)") }

@@ -38,11 +38,9 @@ final class Pipe {
     }
 
     let address: NodeAddress
-    var input = ByteBuffer()
     var output = ReplyWriter()
     private let connection: NodeConnection
     private let timeoutSeconds: Int
-    private var chunk: [UInt8]
     private var receivedBytes = 0
     private var refusesMemoryUsage = false
     /// On such a server, the size that is assumed for a collection. It stays high enough that a group seldom has several large ones.
@@ -51,11 +49,16 @@ final class Pipe {
     /// - Parameter speaksRESP: false for memcached, which has no AUTH.
     init(to address: NodeAddress, of side: Endpoint, speaksRESP: Bool = true, timeoutSeconds: Int) throws {
         (self.address, self.timeoutSeconds) = (address, timeoutSeconds)
-        // Taking a line moves all that has come behind it, and memcached answers in lines.
-        chunk = [UInt8](repeating: 0, count: speaksRESP ? 256 << 10 : 8 << 10)
         let client = speaksRESP ? side.makeClient() : AdminClient(password: nil, tls: side.tls)
         do { connection = try client.connect(to: address) } catch { throw LinkError("\(address): \(error)") }
         connection.allowSilence(seconds: timeoutSeconds, pollsPerSecond: Self.pollsPerSecond)
+        // Taking a line moves all that has come behind it, and memcached answers in lines.
+        connection.setReceiveSize(bytes: speaksRESP ? 256 << 10 : 8 << 10)
+    }
+
+    var input: ByteBuffer {
+        _read { yield connection.input }
+        _modify { yield &connection.input }
     }
 
     /// A connection to a server of the target, in the database that is filled.
@@ -92,15 +95,13 @@ final class Pipe {
     /// Appends to `input` what comes within a second, and returns how much that is.
     /// - Parameter meanwhile: runs several times in that second.
     func poll(_ meanwhile: Idle = {}) throws -> Int {
-        var count: Int?
-        for _ in 0..<Self.pollsPerSecond where count == nil {
-            do { count = try connection.poll(into: &chunk) } catch { throw LinkError("\(address): \(error)") }
-            if count == nil { try meanwhile() }
+        var count = 0
+        for _ in 0..<Self.pollsPerSecond where count == 0 {
+            do { count = try connection.poll() } catch { throw LinkError("\(address): \(error)") }
+            if count == 0 { try meanwhile() }
         }
-        guard count != 0 else { throw LinkError("\(address): the server closed the connection") }
-        input.append(chunk[..<(count ?? 0)])
-        receivedBytes += count ?? 0
-        return count ?? 0
+        receivedBytes += count
+        return count
     }
 
     /// Waits until more has come, and returns how much.
@@ -133,21 +134,10 @@ final class Pipe {
 
     /// Shows so many replies to `body`, which must not use this pipe.
     func read(_ count: Int, _ idle: Idle, _ body: (RawSpan) throws -> Void) throws {
-        var parser = ReplyParser(limits: Self.replyLimits)
-        var left = count
-        while left > 0 {
-            var used = 0
-            while left > 0, used < input.count {
-                let outcome = parser.next(input.bytes.from(used))
-                if case .failure = outcome {
-                    throw LinkError("\(address): the reply is not in the Redis protocol")
-                }
-                guard case .reply(_, let length) = outcome else { break }
-                try input.withBytes { try body($0.extracting(used..<used + length)) }
-                (used, left) = (used + length, left - 1)
-            }
-            input.removePrefix(used)
-            if left > 0 { try fill(idle) }
+        do {
+            try connection.read(count, limits: Self.replyLimits, waitForMore: { try fill(idle) }, body: body)
+        } catch let error as NodeConnection.NotRESP {
+            throw LinkError("\(address): \(error)")
         }
     }
 
@@ -239,10 +229,8 @@ final class Pipe {
     }
 }
 
-// A span cannot borrow a property of a class, so these borrow the buffer for one call.
 extension ByteBuffer {
     func copy(_ range: Range<Int>) -> [UInt8] { bytes.extracting(range).copied() }
-    func withBytes<Value>(_ body: (RawSpan) throws -> Value) rethrows -> Value { try body(bytes) }
 }
 
 extension Reply {
