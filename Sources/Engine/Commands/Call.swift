@@ -1,29 +1,29 @@
-public import Keyspace
-public import Wire
+import Keyspace
+import Wire
 
 /// One command on its way to a shard, with everything its outcome depends on: same call, same shard, same reply.
 /// Not copyable: it is lent down the whole way, and a copy would cost more than a lookup.
-@frozen public struct Call: ~Copyable, ~Escapable {
+@usableFromInline @frozen package struct Call: ~Copyable, ~Escapable {
     /// Which command.
-    public let command: CommandID
+    @usableFromInline package let command: CommandID
     /// Its arguments; the name is argument 0.
-    public let arguments: Arguments
+    @usableFromInline package let arguments: Arguments
     /// The hash of its first key; any value for a command without keys.
-    public let hash: KeyHash
+    @usableFromInline package let hash: KeyHash
     /// The database the connection has selected.
-    public let database: DatabaseIndex
+    @usableFromInline package let database: DatabaseIndex
     /// The time at which the command happens: a key has expired if its deadline is earlier.
-    public let now: UnixMillis
+    @usableFromInline package let now: UnixMillis
     /// Circumstances beyond the arguments.
-    public var flags: CallFlags
+    @usableFromInline package var flags: CallFlags
     /// How much later than `now` it runs, because it has had to wait. Its TTLs count from then.
     @usableFromInline package var lateMillis: Int32 = 0
     /// Bytes a string may have at most: `proto-max-bulk-len`.
-    public var stringLengthMax: Int
+    @usableFromInline package var stringLengthMax: Int
     /// How many databases the node has.
-    public var databaseCount: Int
+    @usableFromInline package var databaseCount: Int
     /// Where chance comes from (RANDOMKEY).
-    public var random: UInt64
+    @usableFromInline package var random: UInt64
     /// The node's `maxmemory`; 0 if it has none.
     @usableFromInline var maxMemory = 0
     /// `knownSlot`, or the largest number. The initial value of an optional would cost other modules a call.
@@ -37,7 +37,7 @@ public import Wire
 
     /// A call; `stringLengthMax` is 512 MiB unless configured.
     @_lifetime(copy arguments)
-    public init(
+    package init(
         _ command: CommandID, _ arguments: Arguments, hash: KeyHash, database: DatabaseIndex, now: UnixMillis,
         flags: CallFlags = [], stringLengthMax: Int = 512 << 20, databaseCount: Int = 16,
         random: UInt64 = 0
@@ -86,21 +86,21 @@ public import Wire
 }
 
 /// Circumstances of a call beyond its arguments.
-public struct CallFlags: OptionSet, BitwiseCopyable, Sendable {
+@usableFromInline package struct CallFlags: OptionSet, BitwiseCopyable, Sendable {
     /// One bit a circumstance.
-    public let rawValue: UInt8
+    @usableFromInline package let rawValue: UInt8
 
     /// The set with exactly these bits.
-    @inlinable public init(rawValue: UInt8) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
 
     /// The client asked not to touch access times (CLIENT NO-TOUCH).
-    @inlinable public static var noTouch: CallFlags { CallFlags(rawValue: 1 << 0) }
+    @inlinable package static var noTouch: CallFlags { CallFlags(rawValue: 1 << 0) }
     /// The call comes from a log: its time may be long past and must not decide anything.
-    @inlinable public static var replays: CallFlags { CallFlags(rawValue: 1 << 2) }
+    @inlinable package static var replays: CallFlags { CallFlags(rawValue: 1 << 2) }
     /// Belongs to a transaction, which holds all keys of its commands: nobody is waited for.
-    @inlinable public static var holdsKeys: CallFlags { CallFlags(rawValue: 1 << 3) }
+    @inlinable package static var holdsKeys: CallFlags { CallFlags(rawValue: 1 << 3) }
     /// The eviction policy in force keeps access frequencies instead of access times.
-    @inlinable public static var tracksFrequency: CallFlags { CallFlags(rawValue: 1 << 1) }
+    @inlinable package static var tracksFrequency: CallFlags { CallFlags(rawValue: 1 << 1) }
 }
 
 extension Call {

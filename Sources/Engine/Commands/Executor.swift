@@ -1,10 +1,10 @@
-public import Keyspace
-public import Wire
+import Keyspace
+import Wire
 
 /// Runs data commands on a shard. Called on the core that owns the shard.
-public enum Executor {
+package enum Executor {
     /// Runs a call whose number of arguments the table accepts, and writes exactly one reply.
-    public static func execute(
+    package static func execute(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
     ) {
         shard.observe(call)
@@ -22,7 +22,7 @@ public enum Executor {
 
     /// The same, and tells the log what has changed. Called while the log is on; a command that changed nothing, or
     /// failed, leaves nothing there.
-    public static func execute(
+    package static func execute(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
     ) {
         if let writer = effects.regionWriter,

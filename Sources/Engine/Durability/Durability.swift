@@ -10,4 +10,4 @@
 ///
 /// Everything here is a function of bytes and shards: `Node` opens, writes, syncs and renames. Of C it uses liblzf, and the
 /// processor's checksum instruction.
-public enum Durability {}
+package enum Durability {}

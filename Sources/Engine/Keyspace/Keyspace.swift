@@ -8,4 +8,4 @@
 /// - `KeyHasher` turns keys into hashes nobody outside can predict.
 ///
 /// Nothing here reads a clock or a source of randomness: time and seeds come in as arguments.
-public enum Keyspace {}
+package enum Keyspace {}

@@ -1,57 +1,57 @@
-public import Memory
+import Memory
 
 /// Milliseconds since 1970-01-01 00:00 UTC.
-@frozen public struct UnixMillis: Comparable, Hashable, Sendable {
+@usableFromInline @frozen package struct UnixMillis: Comparable, Hashable, Sendable {
     /// The milliseconds; before 1970 negative.
-    public var rawValue: Int64
+    @usableFromInline package var rawValue: Int64
 
     /// A time by its milliseconds.
-    @inlinable public init(rawValue: Int64) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: Int64) { self.rawValue = rawValue }
 
     /// The earlier of two times is the smaller.
-    @inlinable public static func < (a: UnixMillis, b: UnixMillis) -> Bool { a.rawValue < b.rawValue }
+    @inlinable package static func < (a: UnixMillis, b: UnixMillis) -> Bool { a.rawValue < b.rawValue }
 }
 
 /// A key's hash under the shard's seed. Bits from the top: segment (up to 24), bucket (32), fingerprint (8).
-@frozen public struct KeyHash: Hashable, Sendable {
+@usableFromInline @frozen package struct KeyHash: Hashable, Sendable {
     /// All 64 bits.
-    public var rawValue: UInt64
+    @usableFromInline package var rawValue: UInt64
 
     /// A hash by its bits.
-    @inlinable public init(rawValue: UInt64) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: UInt64) { self.rawValue = rawValue }
 
     /// Stands where a command has no key.
-    @inlinable public static var none: KeyHash { KeyHash(rawValue: 0) }
+    @inlinable package static var none: KeyHash { KeyHash(rawValue: 0) }
 }
 
 /// Which of the shard's databases (SELECT n).
-@frozen public struct DatabaseIndex: Hashable, Sendable {
+@usableFromInline @frozen package struct DatabaseIndex: Hashable, Sendable {
     @usableFromInline var storage: UInt16
 
     /// The most databases that a shard can have.
-    @inlinable public static var countMax: Int { 16384 }
+    @inlinable package static var countMax: Int { 16384 }
 
     /// Counted from 0.
-    @inlinable public var number: Int { Int(storage) }
+    @inlinable package var number: Int { Int(storage) }
 
     /// The number of one of the first 256 databases; traps for any other. `number` works for all.
-    @inlinable public var rawValue: UInt8 {
+    @inlinable package var rawValue: UInt8 {
         get { UInt8(storage) }
         set { storage = UInt16(newValue) }
     }
 
     /// A database by its number, which must be below the shard's count.
-    @inlinable public init(number: some BinaryInteger) { storage = UInt16(number) }
+    @inlinable package init(number: some BinaryInteger) { storage = UInt16(number) }
 
     /// One of the first 256 databases.
-    @inlinable public init(rawValue: UInt8) { storage = UInt16(rawValue) }
+    @inlinable package init(rawValue: UInt8) { storage = UInt16(rawValue) }
 }
 
 /// An entry found: valid until the next call that stores, resizes or removes *this* entry, or stores any other.
 /// A stale one traps with a sentence where it is used to change something.
-@frozen public struct EntryID: Hashable, Sendable {
+@usableFromInline @frozen package struct EntryID: Hashable, Sendable {
     /// The entry's block.
-    public let handle: Handle
+    package let handle: Handle
     @usableFromInline let segment: Handle
     @usableFromInline let bucket: UInt8
     @usableFromInline let slot: UInt8
@@ -65,7 +65,7 @@ public import Memory
 }
 
 /// What type of value an entry holds (TYPE).
-public enum ValueKind: UInt8, Sendable {
+package enum ValueKind: UInt8, Sendable {
     /// A run of bytes.
     case string = 0
     /// Elements in the order in which they were put.
@@ -81,7 +81,7 @@ public enum ValueKind: UInt8, Sendable {
 }
 
 /// How a value is kept (OBJECT ENCODING).
-public enum Encoding: UInt8, Sendable {
+@usableFromInline package enum Encoding: UInt8, Sendable {
     /// A string of more than 44 bytes, or one that was changed in place.
     case raw = 0
     /// The canonical text of an Int64.
@@ -106,7 +106,7 @@ public enum Encoding: UInt8, Sendable {
 }
 
 /// What a store does to the key's expiry time.
-public enum ExpiryChange: Sendable {
+package enum ExpiryChange: Sendable {
     /// Leaves it as it is; a new key gets none.
     case keep
     /// Takes it away.
@@ -116,7 +116,7 @@ public enum ExpiryChange: Sendable {
 }
 
 /// What a lookup leaves behind.
-public enum LookupMode: Sendable {
+package enum LookupMode: Sendable {
     /// Counts a hit or a miss and touches the access clock.
     case read
     /// Counts a hit or a miss and leaves the access clock alone (TTL, OBJECT, CLIENT NO-TOUCH).

@@ -6,4 +6,4 @@
 ///
 /// Also here, because they are about cache lines and nothing else: `Prefetch` and `Bytes`.
 /// `VectorKernels` has the loops over many bytes that are written in C.
-public enum Memory {}
+package enum Memory {}

@@ -3,18 +3,18 @@ import Glibc
 import Synchronization
 
 /// A processor as the kernel numbers it.
-public struct CPU: Hashable, Comparable, Sendable {
+package struct CPU: Hashable, Comparable, Sendable {
     /// The kernel's number.
-    public var number: Int
+    package var number: Int
 
     /// A processor by number.
-    public init(number: Int) { self.number = number }
+    package init(number: Int) { self.number = number }
 
     /// By number.
-    public static func < (left: CPU, right: CPU) -> Bool { left.number < right.number }
+    package static func < (left: CPU, right: CPU) -> Bool { left.number < right.number }
 
     /// The NUMA node whose memory is near; 0 on machines without NUMA.
-    public var numaNode: Int { Self.numaNodes[number] ?? 0 }
+    package var numaNode: Int { Self.numaNodes[number] ?? 0 }
 
     /// By the CPU's number.
     static let numaNodes: [Int: Int] = {
@@ -32,9 +32,9 @@ public struct CPU: Hashable, Comparable, Sendable {
 }
 
 /// Which processors this process may use, binding a thread to one, and who runs there first.
-public enum Affinity {
+package enum Affinity {
     /// The processors in the calling thread's affinity mask (taskset, cgroup cpusets), in order.
-    public static func allowedCPUs() -> [CPU] { allowedCPUs(ofThread: 0) ?? [] }
+    package static func allowedCPUs() -> [CPU] { allowedCPUs(ofThread: 0) ?? [] }
 
     /// The same for the thread with that ID; nil if it has ended.
     package static func allowedCPUs(ofThread thread: Int32) -> [CPU]? {
@@ -76,7 +76,7 @@ public enum Affinity {
 
     /// Binds the calling thread. 0, or an errno value: EINVAL if the processor is absent or forbidden.
     @discardableResult
-    public static func pinThisThread(to cpu: CPU) -> Int32 {
+    package static func pinThisThread(to cpu: CPU) -> Int32 {
         coronet_pin_this_thread(Int32(cpu.number))
     }
 
@@ -85,14 +85,14 @@ public enum Affinity {
     /// A core that shares its processor with others (with the workers that write its files, above all) is so let in
     /// sooner, and what runs gives way sooner, at the price of more switches while there is something to share. The share
     /// itself stays. Linux 6.12 and newer; others pass it over.
-    public static func shortenSliceOfThisThread() {
+    package static func shortenSliceOfThisThread() {
         _ = coronet_set_slice(100_000)
     }
 
     /// Has the calling thread run before everything that the scheduler shares a processor between (`SCHED_FIFO`, the lowest
     /// priority of that kind). Threads that it makes, the workers of a ring among them, share as usual.
     /// - Returns: 0, or an errno value: EPERM without `CAP_SYS_NICE` and with `ulimit -r 0`.
-    public static func runThisThreadFirst() -> Int32 {
+    package static func runThisThreadFirst() -> Int32 {
         setPolicyOfThisThread(SCHED_FIFO, priority: 1)
     }
 
@@ -103,14 +103,14 @@ public enum Affinity {
     }
 
     /// Takes `runThisThreadFirst` back: short turns, as after `shortenSliceOfThisThread`.
-    public static func shareProcessorOfThisThread() {
+    package static func shareProcessorOfThisThread() {
         _ = setPolicyOfThisThread(SCHED_OTHER, priority: 0)
         shortenSliceOfThisThread()
     }
 
     /// Nanoseconds that the calling thread has been ready to run while others had its processor; 0 where the kernel does not
     /// count them.
-    public static var waitedNanosOfThisThread: UInt64 {
+    package static var waitedNanosOfThisThread: UInt64 {
         let file = unsafe open("/proc/thread-self/schedstat", O_RDONLY | O_CLOEXEC)
         guard file >= 0 else { return 0 }
         defer { close(file) }

@@ -2,10 +2,10 @@ import CShims
 
 /// The processor's own clock: for measuring spans of code at a few nanoseconds a reading. It counts at a constant
 /// rate on every processor that a Linux of our age runs on; what the rate is, is measured once.
-public enum Cycles {
+@usableFromInline package enum Cycles {
     /// Ticks since some time in the past.
     @inlinable
-    public static func now() -> UInt64 {
+    package static func now() -> UInt64 {
         #if DEBUG
             if let simulated { return simulated }
         #endif
@@ -13,7 +13,7 @@ public enum Cycles {
     }
 
     /// Ticks in a microsecond, at least 1.
-    public static var perMicro: Double {
+    package static var perMicro: Double {
         #if DEBUG
             if ThreadTime.current != nil { return 1000 }
         #endif
@@ -27,10 +27,10 @@ public enum Cycles {
     #endif
 
     /// Microseconds that `cycles` ticks take.
-    public static func micros(_ cycles: UInt64) -> Double { Double(cycles) / perMicro }
+    package static func micros(_ cycles: UInt64) -> Double { Double(cycles) / perMicro }
 
     /// Ticks that `micros` take; the largest number there is if it does not fit.
-    public static func ticks(micros: Int64) -> UInt64 {
+    package static func ticks(micros: Int64) -> UInt64 {
         UInt64(exactly: (Double(max(0, micros)) * perMicro).rounded()) ?? .max
     }
 

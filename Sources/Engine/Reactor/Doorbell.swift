@@ -21,35 +21,35 @@ import Synchronization
 /// A plain pointer, copied to every core: counting references here would make all cores write one cache line.
 /// So whoever made it frees it, after the cores have ended.
 @safe
-public struct Doorbell: @unchecked Sendable {
+package struct Doorbell: @unchecked Sendable {
     // Unsafe because freed by hand. Alone on its cache line, so that asking does not slow a neighbour's writes.
     private let sleeping: UnsafeMutablePointer<Atomic<Bool>>
 
     /// A bell for one core.
-    public init() {
+    package init() {
         let line = UnsafeMutableRawPointer.allocate(byteCount: 64, alignment: 64)
         unsafe sleeping = line.bindMemory(to: Atomic<Bool>.self, capacity: 1)
         unsafe sleeping.initialize(to: Atomic(false))
     }
 
     /// Frees it. No copy may be used afterwards.
-    public func deallocate() {
+    package func deallocate() {
         unsafe UnsafeMutableRawPointer(sleeping).deallocate()
     }
 
     /// C1: the owner is about to wait. It must look into all of its mailboxes after this.
-    public func announceSleep() {
+    package func announceSleep() {
         unsafe sleeping.pointee.store(true, ordering: .relaxed)
         atomicMemoryFence(ordering: .sequentiallyConsistent)
     }
 
     /// The owner goes on.
-    public func announceAwake() {
+    package func announceAwake() {
         unsafe sleeping.pointee.store(false, ordering: .relaxed)
     }
 
     /// P2, after publishing: whether the caller has to wake the owner. True for one caller per sleep.
-    public func claim() -> Bool {
+    package func claim() -> Bool {
         atomicMemoryFence(ordering: .sequentiallyConsistent)
         guard unsafe sleeping.pointee.load(ordering: .relaxed) else { return false }
         return unsafe sleeping.pointee.exchange(false, ordering: .relaxed)

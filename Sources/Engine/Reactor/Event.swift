@@ -1,48 +1,48 @@
 /// A socket of one ring: a dense slot, reused after `.closed`, and a generation that tells its users apart.
-public struct SocketID: Equatable, Hashable, Sendable {
+@usableFromInline package struct SocketID: Equatable, Hashable, Sendable {
     /// Index into per-connection arrays: as small as the number of sockets open at once.
-    public var slot: UInt32
+    @usableFromInline package var slot: UInt32
     /// 24 bits, counted up at each reuse of the slot.
-    public var generation: UInt32
+    @usableFromInline package var generation: UInt32
 
     /// A socket's name. Rings hand them out; tests may forge them.
     @inlinable
-    public init(slot: UInt32, generation: UInt32) {
+    package init(slot: UInt32, generation: UInt32) {
         self.slot = slot
         self.generation = generation
     }
 
     /// No socket.
-    @inlinable public static var none: SocketID { SocketID(slot: .max, generation: 0) }
+    @inlinable package static var none: SocketID { SocketID(slot: .max, generation: 0) }
 }
 
 /// A receive buffer of one ring, on loan to the loop between `.received` and `recycle`.
-public struct BufferID: Equatable, Sendable {
+@usableFromInline package struct BufferID: Equatable, Sendable {
     /// The kernel's buffer id.
-    public var rawValue: UInt16
+    @usableFromInline package var rawValue: UInt16
 
     /// A buffer's name.
     @inlinable
-    public init(rawValue: UInt16) { self.rawValue = rawValue }
+    package init(rawValue: UInt16) { self.rawValue = rawValue }
 }
 
 /// How one core names another's ring when it wants to wake it.
-public struct WakeHandle: Equatable, Sendable {
+@usableFromInline package struct WakeHandle: Equatable, Sendable {
     /// The ring's file descriptor; in a simulation the core's number.
-    public var rawValue: Int32
+    @usableFromInline package var rawValue: Int32
 
     /// A ring's name.
     @inlinable
-    public init(rawValue: Int32) { self.rawValue = rawValue }
+    package init(rawValue: Int32) { self.rawValue = rawValue }
 }
 
 /// Something that happened to a ring: sixteen bytes, copied out of the kernel's queue.
 ///
 ///      0          8        10     11    12        16
 ///      | socket   | buffer | kind |  -  |  count  |
-public struct Event: Equatable, Sendable {
+@usableFromInline package struct Event: Equatable, Sendable {
     /// What happened.
-    public enum Kind: UInt8, Sendable {
+    @usableFromInline package enum Kind: UInt8, Sendable {
         /// A connection came in; `count` is its listener's index. Receiving has not been started.
         case accepted
         /// `count` bytes lie in `buffer`, which is on loan until recycled.
@@ -88,17 +88,17 @@ public struct Event: Equatable, Sendable {
     }
 
     /// Whom it concerns; `.none` for `.woken`. A file event has its file here and its tag in `buffer`.
-    public var socket: SocketID
+    @usableFromInline package var socket: SocketID
     /// The buffer of `.received`.
-    public var buffer: BufferID
+    @usableFromInline package var buffer: BufferID
     /// What happened.
-    public var kind: Kind
+    @usableFromInline package var kind: Kind
     /// Bytes, an errno value, or a listener's index, as the kind says.
-    public var count: Int32
+    @usableFromInline package var count: Int32
 
     /// An event, as a ring reports it.
     @inlinable
-    public init(
+    package init(
         _ kind: Kind, _ socket: SocketID = .none, buffer: BufferID = BufferID(rawValue: 0), count: Int32 = 0
     ) {
         self.kind = kind
@@ -112,17 +112,17 @@ public struct Event: Equatable, Sendable {
 ///
 /// Its capacity bounds a turn: completions beyond it stay in the kernel's queue for the next turn.
 @safe
-public struct EventBatch: ~Copyable {
+@usableFromInline package struct EventBatch: ~Copyable {
     // Unsafe because the storage is manual: one allocation for the life of the loop, no reference counting and
     // no uniqueness checks in it. `count <= capacity` is checked on append, `index < count` on access.
     @usableFromInline let storage: UnsafeMutablePointer<Event>
     /// How many events there are.
-    public private(set) var count: Int
+    @usableFromInline package private(set) var count: Int
     /// How many there may be.
-    public let capacity: Int
+    package let capacity: Int
 
     /// Room for `capacity` events; a power of two is not needed.
-    public init(capacity: Int = 512) {
+    package init(capacity: Int = 512) {
         precondition(capacity > 0, "an event batch without room would never end a turn")
         precondition(MemoryLayout<Event>.size == 16, "an event is sixteen bytes")
         unsafe storage = .allocate(capacity: capacity)
@@ -133,20 +133,20 @@ public struct EventBatch: ~Copyable {
     deinit { unsafe storage.deallocate() }
 
     /// Whether there are none.
-    public var isEmpty: Bool { count == 0 }
+    package var isEmpty: Bool { count == 0 }
 
     /// Whether there is room for no more.
-    public var isFull: Bool { count == capacity }
+    package var isFull: Bool { count == capacity }
 
     /// The event at `index`.
     @inlinable
-    public subscript(index: Int) -> Event {
+    package subscript(index: Int) -> Event {
         precondition(UInt(bitPattern: index) < UInt(bitPattern: count), "no such event in the batch")
         return unsafe storage[index]
     }
 
     /// Adds one at the end. Rings do this; a test may.
-    public mutating func append(_ event: Event) {
+    package mutating func append(_ event: Event) {
         precondition(count < capacity, "an event batch is full")
         unsafe (storage + count).initialize(to: event)
         count &+= 1
@@ -163,5 +163,5 @@ public struct EventBatch: ~Copyable {
     }
 
     /// Forgets all of them.
-    public mutating func removeAll() { count = 0 }
+    package mutating func removeAll() { count = 0 }
 }

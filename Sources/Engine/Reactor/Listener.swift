@@ -2,25 +2,25 @@ import CShims
 import Glibc
 
 /// Makes listening sockets, before there is any ring; shuts and opens them, beside the rings that listen.
-public enum Listener {
+package enum Listener {
     /// Why an address cannot be listened on.
-    public struct Failure: Error, CustomStringConvertible, Sendable {
+    package struct Failure: Error, CustomStringConvertible, Sendable {
         /// What was asked for: `127.0.0.1:6379` or a path.
-        public var address: String
+        package var address: String
         /// The errno value, or 0 if the address could not be resolved.
-        public var errno: Int32
+        package var errno: Int32
         /// In words.
-        public var reason: String
+        package var reason: String
 
         /// A failure to listen on `address`.
-        public init(address: String, errno: Int32, reason: String) {
+        package init(address: String, errno: Int32, reason: String) {
             self.address = address
             self.errno = errno
             self.reason = reason
         }
 
         /// Address and reason in one line.
-        public var description: String { "cannot listen on \(address): \(reason)" }
+        package var description: String { "cannot listen on \(address): \(reason)" }
     }
 
     /// A TCP listener on a numeric address, or the IPv4 address of a host name.
@@ -32,7 +32,7 @@ public enum Listener {
     ///
     /// TCP_NODELAY and keep-alive are set on the listener: Linux hands both down to each accepted socket,
     /// which saves a system call a connection.
-    public static func tcp(
+    package static func tcp(
         host: String, port: UInt16, backlog: Int32 = 511, reusePort: Bool = true,
         keepAliveSeconds: Int32 = 300
     ) throws(Failure) -> Int32 {
@@ -86,7 +86,7 @@ public enum Listener {
     /// From now on the kernel refuses whoever connects, and whoever was not accepted yet. A ring that listens needs not be told.
     /// One that is shut already is left alone: it would hand a second shutdown down to each socket that it accepts once it is
     /// open again.
-    public static func shut(_ descriptor: Int32) {
+    package static func shut(_ descriptor: Int32) {
         if isListening(descriptor) { _ = Glibc.shutdown(descriptor, Int32(SHUT_RDWR)) }
     }
 
@@ -103,7 +103,7 @@ public enum Listener {
     }
 
     /// A TCP listener that was shut listens again. A Unix socket cannot.
-    public static func reopen(_ descriptor: Int32, backlog: Int32 = 511) throws(Failure) {
+    package static func reopen(_ descriptor: Int32, backlog: Int32 = 511) throws(Failure) {
         _ = coronet_set_socket_option(descriptor, SOL_SOCKET, SO_REUSEADDR, 1)
         guard Glibc.listen(descriptor, backlog) == 0 else {
             throw failure("port \(port(of: descriptor))", errno)
@@ -111,7 +111,7 @@ public enum Listener {
     }
 
     /// When the kernel probes silent peers of those that the listener accepts from now on; 0: never.
-    public static func keepAlive(_ descriptor: Int32, seconds: Int32) {
+    package static func keepAlive(_ descriptor: Int32, seconds: Int32) {
         _ = coronet_set_socket_option(descriptor, SOL_SOCKET, SO_KEEPALIVE, seconds > 0 ? 1 : 0)
         guard seconds > 0 else { return }
         let tcp = Int32(IPPROTO_TCP)
@@ -121,7 +121,7 @@ public enum Listener {
     }
 
     /// A Unix socket listener. A socket file that is left over at `path` is replaced; anything else is not.
-    public static func unix(path: String, backlog: Int32 = 511, permissions: UInt32? = nil) throws(Failure)
+    package static func unix(path: String, backlog: Int32 = 511, permissions: UInt32? = nil) throws(Failure)
         -> Int32
     {
         guard path.utf8.count <= coronet_unix_path_limit() else { throw failure(path, ENAMETOOLONG) }
@@ -141,7 +141,7 @@ public enum Listener {
     }
 
     /// The port that a TCP listener got when it asked for port 0.
-    public static func port(of descriptor: Int32) -> UInt16 {
+    package static func port(of descriptor: Int32) -> UInt16 {
         var address = sockaddr_in6()
         var size = socklen_t(MemoryLayout<sockaddr_in6>.size)
         let found = unsafe withUnsafeMutablePointer(to: &address) { address in

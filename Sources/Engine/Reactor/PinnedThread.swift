@@ -4,13 +4,13 @@ import Glibc
 /// A thread of the operating system that runs one function, on one processor if asked: the body of a core.
 ///
 /// Plain pthreads: a core blocks in its ring, which no executor of a language runtime may do.
-public struct PinnedThread: ~Copyable {
+package struct PinnedThread: ~Copyable {
     /// Why a thread did not start.
-    public struct Failure: Error, CustomStringConvertible, Sendable {
+    package struct Failure: Error, CustomStringConvertible, Sendable {
         /// The errno value.
-        public var errno: Int32
+        package var errno: Int32
         /// What did not work.
-        public var description: String
+        package var description: String
     }
 
     private let thread: pthread_t
@@ -32,7 +32,7 @@ public struct PinnedThread: ~Copyable {
     ///
     /// The binding happens before `body` runs, so that memory it touches first is near. A processor that this
     /// process may not use leaves the thread unbound; ask `Affinity.allowedCPUs` beforehand.
-    public init(name: String, cpu: CPU? = nil, body: @escaping @Sendable () -> Void) throws(Failure) {
+    package init(name: String, cpu: CPU? = nil, body: @escaping @Sendable () -> Void) throws(Failure) {
         let start = unsafe Unmanaged.passRetained(Start(name: name, cpu: cpu, body: body))
         var thread = pthread_t()
         let failed = unsafe pthread_create(
@@ -54,7 +54,7 @@ public struct PinnedThread: ~Copyable {
     }
 
     /// Waits until `body` has returned.
-    public consuming func join() {
+    package consuming func join() {
         pthread_join(thread, nil)
     }
 }

@@ -3,7 +3,7 @@
 /// The kernel has work on each CPU that no other can do, packets among it. Behind a core that never rests that would wait for up to
 /// a second, so such a core shares its CPU as any thread does. It chooses between two turns: behind one command that takes seconds
 /// others get what the kernel keeps for them, a twentieth. Lives on one core.
-public struct PriorityPacing: Sendable {
+package struct PriorityPacing: Sendable {
     private static let epochNanos: UInt64 = 100_000_000
     /// The parts of its time that a core works when it begins to share, and when it ceases to.
     private static let sharesFrom = 0.9
@@ -23,17 +23,17 @@ public struct PriorityPacing: Sendable {
     /// The system has refused: nothing is chosen any more.
     private var isForbidden = false
     /// Runs before everything else until the next choice.
-    public private(set) var runsFirst = false
+    package private(set) var runsFirst = false
 
     /// A core shares its CPU until it has been seen to rest.
-    public init() {}
+    package init() {}
 
     /// Looks whether the core rests, if it is time to, and chooses.
     /// - Parameters:
     ///   - isWanted: whether it is to run first if it may. Asked before that, it knows at once then.
     ///   - busyNanos: for how long the core has worked so far.
     /// - Returns: whether the choice is another one than before.
-    public mutating func choose(
+    package mutating func choose(
         at now: Instant, isWanted: Bool = true, busyNanos: @autoclosure () -> UInt64
     ) -> Bool {
         if now.nanoseconds(since: began) >= Self.epochNanos { look(at: now, busyNanos: busyNanos()) }
@@ -43,7 +43,7 @@ public struct PriorityPacing: Sendable {
     }
 
     /// The system has refused what was chosen.
-    public mutating func giveUp() { (runsFirst, isForbidden) = (false, true) }
+    package mutating func giveUp() { (runsFirst, isForbidden) = (false, true) }
 
     private mutating func look(at now: Instant, busyNanos: UInt64) {
         let busy = Double(busyNanos &- self.busyNanos) / Double(now.nanoseconds(since: began))

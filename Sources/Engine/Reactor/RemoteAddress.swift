@@ -2,22 +2,22 @@ import CShims
 import Glibc
 
 /// Where to connect to: an address of the network, looked up once, or the path of a Unix socket. A value; any thread may keep it.
-public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConvertible {
+package struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConvertible {
     /// Why there is no address, or no connection to it.
-    public struct Failure: Error, CustomStringConvertible, Sendable {
+    package struct Failure: Error, CustomStringConvertible, Sendable {
         /// What was asked for: `127.0.0.1:6379`.
-        public var address: String
+        package var address: String
         /// The errno value, or 0 if the name could not be resolved.
-        public var errno: Int32
+        package var errno: Int32
         /// In words.
-        public var reason: String
+        package var reason: String
 
         /// Address and reason in one line.
-        public var description: String { "cannot connect to \(address): \(reason)" }
+        package var description: String { "cannot connect to \(address): \(reason)" }
     }
 
     /// As it was asked for, `host:port` or `[host]:port` or a path.
-    public let description: String
+    package let description: String
     /// The structure that connect(2) takes, and how much of it counts.
     let storage: sockaddr_storage
     let length: UInt32
@@ -52,12 +52,12 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     var family: Int32 { Int32(storage.ss_family) }
 
     /// By the name asked for: what the resolver said for it does not change within a run.
-    public static func == (left: RemoteAddress, right: RemoteAddress) -> Bool {
+    package static func == (left: RemoteAddress, right: RemoteAddress) -> Bool {
         left.description == right.description
     }
 
     /// By the name asked for.
-    public func hash(into hasher: inout Hasher) { hasher.combine(description) }
+    package func hash(into hasher: inout Hasher) { hasher.combine(description) }
 
     /// Whether a host is an IPv4 or IPv6 address, which needs no resolver.
     package static func isNumeric(_ host: String) -> Bool {
@@ -67,7 +67,7 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     }
 
     /// The Unix socket at a path. Whether there is one, connecting says.
-    public init(path: String) throws(Failure) {
+    package init(path: String) throws(Failure) {
         guard path.utf8.count <= coronet_unix_path_limit() else {
             throw Failure(address: path, errno: ENAMETOOLONG, reason: errorName(ENAMETOOLONG))
         }
@@ -79,7 +79,7 @@ public struct RemoteAddress: Equatable, Hashable, Sendable, CustomStringConverti
     }
 
     /// The TCP address of a numeric address or a host name; of several the one that `Listener.tcp` takes. Asks the resolver, so it may block.
-    public init(host: String, port: UInt16) throws(Failure) {
+    package init(host: String, port: UInt16) throws(Failure) {
         let name = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
         var hints = unsafe addrinfo()
         unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)

@@ -7,7 +7,7 @@
 /// - A socket's operations end in order: after `.closed` no event of that `SocketID` appears again.
 /// - Events that already lie in the caller's batch when it closes a socket are still there. A `.received` among
 ///   them carries a buffer, which must be recycled like any other.
-public protocol RingDriver: FileDriver, ~Copyable {
+package protocol RingDriver: FileDriver, ~Copyable {
     /// Submits everything asked for since the last turn, waits until there is at least one completion or
     /// `deadline` has come (`nil`: wait forever; a past instant: do not wait), and replaces the contents of
     /// `events`.
@@ -105,14 +105,14 @@ public protocol RingDriver: FileDriver, ~Copyable {
 
 extension RingDriver where Self: ~Copyable {
     /// All bytes come as events.
-    public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int { 0 }
+    package mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int { 0 }
 
     /// Listeners never pause.
-    public mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32) {}
+    package mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32) {}
 
     /// Sockets stay with their ring.
-    public mutating func release(_ socket: SocketID) -> Int32? { nil }
+    package mutating func release(_ socket: SocketID) -> Int32? { nil }
 
     /// A ring without TLS has no certificates.
-    public func peerNames(of socket: SocketID) -> CertificateNames? { nil }
+    package func peerNames(of socket: SocketID) -> CertificateNames? { nil }
 }

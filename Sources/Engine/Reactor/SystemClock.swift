@@ -2,54 +2,54 @@ import Glibc
 import Synchronization
 
 /// A point on the monotonic clock.
-public struct Instant: Comparable, Hashable, Sendable {
+@usableFromInline package struct Instant: Comparable, Hashable, Sendable {
     /// Nanoseconds since the clock's origin.
-    public var nanoseconds: UInt64
+    @usableFromInline package var nanoseconds: UInt64
 
     /// A point on the clock.
     @inlinable
-    public init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
+    package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
 
     /// Earlier and later.
     @inlinable
-    public static func < (left: Instant, right: Instant) -> Bool { left.nanoseconds < right.nanoseconds }
+    package static func < (left: Instant, right: Instant) -> Bool { left.nanoseconds < right.nanoseconds }
 
     /// Whole seconds since the clock's origin.
     @inlinable
-    public var seconds: Int64 { Int64(nanoseconds / 1_000_000_000) }
+    package var seconds: Int64 { Int64(nanoseconds / 1_000_000_000) }
 
     /// The instant that lies `nanoseconds` after this one; the end of time at most.
     @inlinable
-    public func advanced(byNanoseconds nanoseconds: UInt64) -> Instant {
+    package func advanced(byNanoseconds nanoseconds: UInt64) -> Instant {
         let (sum, overflow) = self.nanoseconds.addingReportingOverflow(nanoseconds)
         return Instant(nanoseconds: overflow ? .max : sum)
     }
 
     /// The instant that lies `micros` µs after this one.
     @inlinable
-    public func advanced(byMicros micros: UInt64) -> Instant { advanced(byNanoseconds: micros &* 1000) }
+    package func advanced(byMicros micros: UInt64) -> Instant { advanced(byNanoseconds: micros &* 1000) }
 
     /// The instant that lies `millis` ms after this one.
     @inlinable
-    public func advanced(byMillis millis: UInt64) -> Instant { advanced(byNanoseconds: millis &* 1_000_000) }
+    package func advanced(byMillis millis: UInt64) -> Instant { advanced(byNanoseconds: millis &* 1_000_000) }
 
     /// Nanoseconds from `earlier` to here, 0 if it is not earlier.
     @inlinable
-    public func nanoseconds(since earlier: Instant) -> UInt64 {
+    package func nanoseconds(since earlier: Instant) -> UInt64 {
         nanoseconds > earlier.nanoseconds ? nanoseconds &- earlier.nanoseconds : 0
     }
 
     /// The clock's origin: a deadline that has always passed, so a turn that never waits.
-    @inlinable public static var past: Instant { Instant(nanoseconds: 0) }
+    @inlinable package static var past: Instant { Instant(nanoseconds: 0) }
 }
 
 /// The kernel's clocks, read now. A core asks its ring instead (`RingDriver.now`), whose time a simulation can set.
-public enum SystemClock {
+package enum SystemClock {
     /// Time that only goes forward, from some moment of this boot.
-    public static var monotonic: Instant { Instant(nanoseconds: UInt64(nanos(CLOCK_MONOTONIC))) }
+    package static var monotonic: Instant { Instant(nanoseconds: UInt64(nanos(CLOCK_MONOTONIC))) }
 
     /// Nanoseconds since 1970.
-    public static var wallNanos: Int64 { nanos(CLOCK_REALTIME) &+ advancedNanos.load(ordering: .relaxed) }
+    package static var wallNanos: Int64 { nanos(CLOCK_REALTIME) &+ advancedNanos.load(ordering: .relaxed) }
 
     private static let advancedNanos = Atomic<Int64>(0)
 
@@ -67,7 +67,7 @@ public enum SystemClock {
     }
 
     /// CPU time of the calling thread so far. A system call.
-    public static var threadNanos: UInt64 { UInt64(nanos(CLOCK_THREAD_CPUTIME_ID)) }
+    package static var threadNanos: UInt64 { UInt64(nanos(CLOCK_THREAD_CPUTIME_ID)) }
 
     private static func nanos(_ clock: clockid_t) -> Int64 {
         #if DEBUG

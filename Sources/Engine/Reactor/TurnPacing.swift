@@ -3,7 +3,7 @@
 ///
 /// With 50 clients at pipeline 1 nearly every turn finds a single request otherwise, and pays for a sleep, a wake-up and cold
 /// caches: a fifth of the CPU time (docs/performance.md).
-public struct TurnPacing: Sendable {
+package struct TurnPacing: Sendable {
     private static let epochNanos: UInt64 = 8_000_000
     /// The parts of its time that a core works when it begins to wait for company, and when it ceases to.
     private static let busyFrom = 0.5
@@ -32,18 +32,18 @@ public struct TurnPacing: Sendable {
     private var arrivals: UInt64 = 0
     private var lastClient = UInt32.max
     /// For how many requests turns wait until the next choice.
-    public private(set) var chosen = Coalescing.none
+    package private(set) var chosen = Coalescing.none
     /// Whether the core works for much of its time, also if its turns wait for nobody.
     package private(set) var isBusy = false
     /// Whether many clients have sent something in the last epoch.
     package private(set) var isCrowded = false
 
     /// Nothing has been seen yet.
-    public init() {}
+    package init() {}
 
     /// Something has come from the client on this socket.
     @inline(__always)
-    public mutating func noteReceived(from socket: SocketID) {
+    package mutating func noteReceived(from socket: SocketID) {
         clients |= 1 &<< UInt64(socket.slot & 63)
         if socket.slot != lastClient { arrivals &+= 1 }
         receives &+= 1
@@ -52,7 +52,7 @@ public struct TurnPacing: Sendable {
 
     /// Whether it is time to choose.
     @inline(__always)
-    public func isOver(at now: Instant) -> Bool { now.nanoseconds(since: began) >= Self.epochNanos }
+    package func isOver(at now: Instant) -> Bool { now.nanoseconds(since: began) >= Self.epochNanos }
 
     /// Ends the epoch and chooses for the next one.
     /// - Parameters:
@@ -60,7 +60,7 @@ public struct TurnPacing: Sendable {
     ///   - wakeUps: how often other cores have woken this one so far: a forwarded request waits up to three times, so while they do,
     ///     each wait is half as long.
     ///   - microsMax: how long a request may wait; 0: not at all.
-    public mutating func choose(
+    package mutating func choose(
         at now: Instant, usedNanos: UInt64, wakeUps: UInt64 = 0, microsMax: UInt32
     ) {
         choose(at: now, usedNanos: usedNanos, wakeUps: wakeUps, commands: commands, microsMax: microsMax)

@@ -11,39 +11,39 @@ import Glibc
 ///
 /// Each use of `unsafe` states why it holds. What they share:
 /// `base` is nil exactly while `capacity` is 0, and `0 <= count <= capacity` always.
-@safe public struct ByteBuffer: ~Copyable {
+@usableFromInline @safe package struct ByteBuffer: ~Copyable {
     @usableFromInline var base: UnsafeMutableRawPointer?
     @usableFromInline var used: Int
     @usableFromInline var room: Int
 
     /// Bytes in use.
-    @inlinable public var count: Int { used }
+    @inlinable package var count: Int { used }
 
     /// Bytes there is room for before the next growth.
-    @inlinable public var capacity: Int { room }
+    @inlinable package var capacity: Int { room }
 
     /// An empty buffer that owns no memory.
-    @inlinable public init() {
+    @inlinable package init() {
         unsafe base = nil
         used = 0
         room = 0
     }
 
     /// An empty buffer with room for `capacity` bytes.
-    public init(capacity: Int) {
+    package init(capacity: Int) {
         self.init()
         reserve(capacity)
     }
 
     /// A node has the C library map blocks from this size on, and so give them back to the kernel when they are freed.
-    public static let mappedMin = 4 << 20
+    package static let mappedMin = 4 << 20
 
     /// An empty buffer with room for `capacity` bytes that begin at a multiple of `alignment`, a power of two. Where it
     /// grows beyond that room the alignment is lost.
     ///
     /// It is mapped: aligned blocks that come and go leave gaps in the C library's heap, which grows by tens of megabytes. For that it is
     /// made larger than it needs to be, in address space: nobody touches the rest.
-    public init(capacity: Int, alignment: Int) {
+    package init(capacity: Int, alignment: Int) {
         self.init()
         // madvise needs the start of a kernel page, which may be larger than 4 KiB.
         let alignment = alignment % 4096 == 0 ? max(alignment, Int(getpagesize())) : alignment
@@ -66,7 +66,7 @@ import Glibc
     }
 
     /// A buffer holding a copy of `bytes`.
-    public init(_ bytes: RawSpan) {
+    package init(_ bytes: RawSpan) {
         self.init()
         append(bytes)
     }
@@ -77,10 +77,10 @@ import Glibc
     }
 
     /// Whether there are no bytes.
-    @inlinable public var isEmpty: Bool { count == 0 }
+    @inlinable package var isEmpty: Bool { count == 0 }
 
     /// The bytes in use.
-    @inlinable public var bytes: RawSpan {
+    @inlinable package var bytes: RawSpan {
         @_lifetime(borrow self)
         get {
             // Safe: [base, base + count) is initialised, and the span cannot outlive this borrow.
@@ -90,7 +90,7 @@ import Glibc
     }
 
     /// The bytes in use, to be changed in place.
-    @inlinable public var mutableBytes: MutableRawSpan {
+    @inlinable package var mutableBytes: MutableRawSpan {
         @_lifetime(&self)
         mutating get {
             // Safe: as `bytes`, and the exclusive borrow of `self` keeps everyone else out.
@@ -101,17 +101,17 @@ import Glibc
     }
 
     /// The bytes in use by address, for the kernel. Holds until the next change of this buffer.
-    @unsafe public var unsafeBytes: UnsafeRawBufferPointer {
+    @unsafe package var unsafeBytes: UnsafeRawBufferPointer {
         unsafe UnsafeRawBufferPointer(start: base, count: count)
     }
 
     /// The address of the first byte; nil while nothing was ever appended. Holds until the next change.
-    @unsafe public var baseAddress: UnsafeMutableRawPointer? { unsafe base }
+    @unsafe package var baseAddress: UnsafeMutableRawPointer? { unsafe base }
 
     // MARK: Growing
 
     /// Makes room for `additional` bytes more.
-    @inlinable public mutating func reserve(_ additional: Int) {
+    @inlinable package mutating func reserve(_ additional: Int) {
         if additional > capacity &- count { grow(by: additional) }
     }
 
@@ -181,7 +181,7 @@ import Glibc
     // MARK: Appending
 
     /// Appends one byte.
-    @inlinable public mutating func append(_ byte: UInt8) {
+    @inlinable package mutating func append(_ byte: UInt8) {
         reserve(1)
         // Safe: reserve made base non-nil and count < capacity.
         unsafe base.unsafelyUnwrapped.storeBytes(of: byte, toByteOffset: count, as: UInt8.self)
@@ -189,7 +189,7 @@ import Glibc
     }
 
     /// Appends a copy of `bytes`.
-    @inlinable public mutating func append(_ bytes: RawSpan) {
+    @inlinable package mutating func append(_ bytes: RawSpan) {
         guard bytes.byteCount <= room &- used else { return appendGrowing(bytes) }
         // The copy comes last, so that no register has to be saved around it.
         advance(by: bytes.byteCount)
@@ -204,7 +204,7 @@ import Glibc
     }
 
     /// Appends the text of a literal.
-    @inlinable public mutating func append(_ text: StaticString) {
+    @inlinable package mutating func append(_ text: StaticString) {
         precondition(text.hasPointerRepresentation, "literals of one scalar are not supported")
         // Safe: a literal's bytes live for ever.
         let bytes = unsafe RawSpan(
@@ -213,24 +213,24 @@ import Glibc
     }
 
     /// Appends the UTF-8 of `text`.
-    public mutating func append(_ text: String) {
+    package mutating func append(_ text: String) {
         append(text.utf8.span.raw)
     }
 
     /// Appends the bytes of an array.
-    public mutating func append(_ bytes: [UInt8]) {
+    package mutating func append(_ bytes: [UInt8]) {
         append(bytes.span.raw)
     }
 
     /// Appends the bytes of a part of an array.
-    public mutating func append(_ bytes: ArraySlice<UInt8>) {
+    package mutating func append(_ bytes: ArraySlice<UInt8>) {
         append(bytes.span.raw)
     }
 
     /// Appends the first `length` bytes of `word`, lowest byte first.
     ///
     /// One 8-byte store: this is how reply headers are written.
-    @inlinable public mutating func append(word: UInt64, length: Int) {
+    @inlinable package mutating func append(word: UInt64, length: Int) {
         precondition(length >= 0 && length <= 8, "a word has eight bytes")
         reserve(8)
         // Safe: reserve left room for eight bytes, and only `length` of them become part of the buffer.
@@ -240,7 +240,7 @@ import Glibc
 
     /// Appends the first `length` bytes of `word`, then `body`, then CR LF, reserving once.
     @inline(__always)
-    @inlinable public mutating func append(word: UInt64, length: Int, lineBody body: RawSpan) {
+    @inlinable package mutating func append(word: UInt64, length: Int, lineBody body: RawSpan) {
         precondition(length >= 0 && length <= 8, "a word has eight bytes")
         guard body.byteCount &+ 16 <= room &- used else {
             return appendGrowing(word: word, length: length, lineBody: body)
@@ -266,7 +266,7 @@ import Glibc
     }
 
     /// Appends `byte`, `repeating` times.
-    public mutating func append(_ byte: UInt8, repeating: Int) {
+    package mutating func append(_ byte: UInt8, repeating: Int) {
         precondition(repeating >= 0, "a byte cannot repeat a negative number of times")
         reserve(repeating)
         guard let base = unsafe base else { return }
@@ -278,7 +278,7 @@ import Glibc
     /// Appends up to `count` bytes that `fill` writes to the front of the span it is given; it answers how many, or a
     /// negative number, and then nothing is appended. For what comes from the system: no copy between.
     /// - Returns: what `fill` answered.
-    public mutating func append(upTo count: Int, _ fill: (inout MutableRawSpan) -> Int) -> Int {
+    package mutating func append(upTo count: Int, _ fill: (inout MutableRawSpan) -> Int) -> Int {
         reserve(count)
         guard let base = unsafe base else { return 0 }
         // Safe: reserve left room for `count` bytes behind those in use, and the span does not outlive this call. What
@@ -305,7 +305,7 @@ import Glibc
     // MARK: Inserting and removing
 
     /// Inserts a copy of `bytes` before the byte at `offset`, moving what follows.
-    public mutating func insert(_ bytes: RawSpan, at offset: Int) {
+    package mutating func insert(_ bytes: RawSpan, at offset: Int) {
         precondition(offset >= 0 && offset <= count, "insertion outside the buffer")
         let length = bytes.byteCount
         reserve(length)
@@ -317,13 +317,13 @@ import Glibc
     }
 
     /// Forgets all bytes; keeps the memory if told so.
-    public mutating func removeAll(keepingCapacity: Bool = true) {
+    @usableFromInline package mutating func removeAll(keepingCapacity: Bool = true) {
         used = 0
         if !keepingCapacity { releaseMemory() }
     }
 
     /// Removes the first `length` bytes and moves the rest to the front: costs what remains.
-    public mutating func removePrefix(_ length: Int) {
+    package mutating func removePrefix(_ length: Int) {
         precondition(length >= 0 && length <= count, "cannot remove more bytes than there are")
         if length < count, length > 0, let base = unsafe base {
             // Safe: both ranges lie in [base, base + count); copyMemory allows overlap.
@@ -333,7 +333,7 @@ import Glibc
     }
 
     /// Keeps the first `length` bytes.
-    @inlinable public mutating func truncate(to length: Int) {
+    @inlinable package mutating func truncate(to length: Int) {
         precondition(length >= 0 && length <= count, "cannot truncate to more bytes than there are")
         used = length
     }
@@ -350,7 +350,7 @@ import Glibc
 
 extension Span where Element == UInt8 {
     /// These bytes, untyped: `array.span.raw`, `text.utf8.span.raw`.
-    @inlinable public var raw: RawSpan {
+    @inlinable package var raw: RawSpan {
         @_lifetime(copy self)
         get {
             // Safe: `bytes` is unsafe only for elements with padding, which bytes have not.
@@ -361,7 +361,7 @@ extension Span where Element == UInt8 {
 
 extension MutableSpan where Element == UInt8 {
     /// These bytes, untyped, to be changed in place.
-    @inlinable public var raw: MutableRawSpan {
+    @inlinable package var raw: MutableRawSpan {
         @_lifetime(&self)
         mutating get {
             // Safe: as above, and every byte is a UInt8.
@@ -373,7 +373,7 @@ extension MutableSpan where Element == UInt8 {
 extension RawSpan {
     /// The byte at `offset`; traps outside the span.
     @inlinable @inline(__always)
-    public func byte(at offset: Int) -> UInt8 {
+    package func byte(at offset: Int) -> UInt8 {
         precondition(UInt(bitPattern: offset) < UInt(bitPattern: byteCount), "a byte lies inside its span")
         // Safe: the one comparison covers both bounds, and every byte is a UInt8.
         return unsafe unsafeLoad(fromUncheckedByteOffset: offset, as: UInt8.self)
@@ -383,7 +383,7 @@ extension RawSpan {
     ///
     /// One bounds check for eight bytes: parsers prefer it over eight single loads.
     @inlinable @inline(__always)
-    public func word(at offset: Int) -> UInt64 {
+    package func word(at offset: Int) -> UInt64 {
         precondition(offset >= 0 && offset <= byteCount &- 8, "a word lies inside its span")
         // Safe: that has checked the bounds, and every eight bytes are a UInt64.
         return unsafe UInt64(
@@ -392,13 +392,13 @@ extension RawSpan {
 
     /// The four bytes from `offset`, in the same way.
     @inlinable @inline(__always)
-    public func halfWord(at offset: Int) -> UInt64 {
+    package func halfWord(at offset: Int) -> UInt64 {
         // Safe: as above, and every four bytes are a UInt32.
         unsafe UInt64(UInt32(littleEndian: unsafeLoadUnaligned(fromByteOffset: offset, as: UInt32.self)))
     }
 
     /// Whether both spans hold the same bytes.
-    @inlinable public func isEqual(to other: RawSpan) -> Bool {
+    @inlinable package func isEqual(to other: RawSpan) -> Bool {
         guard byteCount == other.byteCount else { return false }
         // Safe: both are byteCount bytes long, and neither address leaves this call.
         return unsafe withUnsafeBytes { mine in
@@ -419,7 +419,7 @@ extension RawSpan {
 
     /// Whether these bytes spell `word`, which is ASCII in lower case, in any mix of cases.
     @inlinable @inline(__always)
-    public func spells(_ word: StaticString) -> Bool { spells(word, foldingCase: true) }
+    package func spells(_ word: StaticString) -> Bool { spells(word, foldingCase: true) }
 
     @inlinable @inline(__always)
     package func spells(_ word: StaticString, foldingCase: Bool) -> Bool {
@@ -445,10 +445,10 @@ extension RawSpan {
 
     /// The bytes from `offset` on.
     @inlinable @inline(__always) @_lifetime(copy self)
-    public func from(_ offset: Int) -> RawSpan { extracting(offset..<byteCount) }
+    package func from(_ offset: Int) -> RawSpan { extracting(offset..<byteCount) }
 
     /// A copy of the bytes as an array.
-    public func copied() -> [UInt8] {
+    package func copied() -> [UInt8] {
         // Safe: the array copies before the address ends.
         unsafe withUnsafeBytes { unsafe Array($0) }
     }
@@ -458,7 +458,7 @@ extension RawSpan {
 
 extension MutableRawSpan {
     /// Copies `bytes` to `offset` and on; traps outside the span.
-    @inlinable public mutating func write(_ bytes: RawSpan, at offset: Int) {
+    @inlinable package mutating func write(_ bytes: RawSpan, at offset: Int) {
         precondition(
             offset >= 0 && bytes.byteCount <= byteCount - offset, "bytes are written inside the span")
         // Safe: the range was checked, and an exclusive span cannot overlap one that is borrowed.

@@ -1,9 +1,9 @@
 /// Integers as decimal text, exactly as strict as redis-server: what this accepts it would also write.
 ///
 /// An optional minus and digits; no plus, no leading zero, no blank, no `-0`, nothing beyond 64 bits.
-public enum Decimal {
+@usableFromInline package enum Decimal {
     /// The integer that `text` spells, if it spells one in its only accepted form.
-    public static func parse(_ text: RawSpan) -> Int64? {
+    @usableFromInline package static func parse(_ text: RawSpan) -> Int64? {
         // Most numbers are short and positive, and cannot overflow.
         guard 1...18 ~= text.byteCount, text.byte(at: 0) &- 0x31 <= 8 else { return parseAny(text) }
         var value: Int64 = 0
@@ -29,7 +29,7 @@ public enum Decimal {
     }
 
     /// The unsigned integer that `text` spells, in the same strict form.
-    public static func parseUnsigned(_ text: RawSpan) -> UInt64? {
+    package static func parseUnsigned(_ text: RawSpan) -> UInt64? {
         guard text.byteCount > 0, text.byteCount <= 20 else { return nil }
         return digits(text, from: 0)
     }
@@ -61,13 +61,13 @@ public enum Decimal {
     }
 
     /// Appends `value` as text.
-    public static func append(_ value: Int64, to buffer: inout ByteBuffer) {
+    package static func append(_ value: Int64, to buffer: inout ByteBuffer) {
         if value < 0 { buffer.append(UInt8(ascii: "-")) }
         append(value.magnitude, to: &buffer)
     }
 
     /// Appends `value` as text.
-    public static func append(_ value: UInt64, to buffer: inout ByteBuffer) {
+    package static func append(_ value: UInt64, to buffer: inout ByteBuffer) {
         if value < 100_000_000 { return appendShort(value, to: &buffer) }
         let (high, low) = value.quotientAndRemainder(dividingBy: 100_000_000)
         if high < 100_000_000 {
@@ -81,7 +81,7 @@ public enum Decimal {
     }
 
     /// Bytes that `value` takes as text.
-    public static func length(_ value: Int64) -> Int {
+    package static func length(_ value: Int64) -> Int {
         var count = value < 0 ? 2 : 1
         var rest = value.magnitude
         while rest >= 10 {
@@ -117,7 +117,7 @@ public enum Decimal {
     /// Divides in halves, side by side in one register: 8 digits into 4 + 4, those into 2 + 2, those into 1 + 1. A
     /// division by 100 or 10 is a multiplication by a rounded reciprocal, exact in these ranges.
     @inlinable @inline(__always)
-    public static func eightDigits(_ value: UInt64) -> UInt64 {
+    package static func eightDigits(_ value: UInt64) -> UInt64 {
         let high = value / 10_000
         let fours = high | (value &- high &* 10_000) << 32
         let hundreds = ((fours &* 10486) >> 20) & 0x0000_007F_0000_007F

@@ -6,9 +6,9 @@
 ///     '...'   only \' is an escape
 ///
 /// A closing quote must be followed by a blank or the end. A zero byte ends the line.
-public enum InlineSplitter {
+package enum InlineSplitter {
     /// The words of `line`, or nil if a quote is not closed properly.
-    public static func split(_ line: RawSpan) -> [[UInt8]]? {
+    package static func split(_ line: RawSpan) -> [[UInt8]]? {
         var text = ByteBuffer()
         var ranges: [ArgumentRange] = []
         guard split(line, into: &text, ranges: &ranges) else { return nil }
@@ -21,7 +21,7 @@ public enum InlineSplitter {
     /// Appends the unquoted words of `line` to `text`, back to back, and where each lies to `ranges`.
     ///
     /// Returns false if a quote is not closed properly; then `text` and `ranges` hold words to be ignored.
-    public static func split(
+    package static func split(
         _ line: RawSpan, into text: inout ByteBuffer, ranges: inout [ArgumentRange]
     ) -> Bool {
         var at = 0

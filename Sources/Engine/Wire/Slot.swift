@@ -1,26 +1,26 @@
 #if canImport(CShims)
-    public import CShims
+    import CShims
 #endif
 
 /// A hash slot: keys are shared out among cores and machines by slot.
 ///
 /// The slot of a key is the CRC-16/XMODEM (polynomial 0x1021, initial value 0) of its hash tag, modulo 16384.
 /// The hash tag is what stands between the first `{` and the next `}`, if that is not empty; else the whole key.
-@frozen public struct Slot: Hashable, Comparable, Sendable {
+@usableFromInline @frozen package struct Slot: Hashable, Comparable, Sendable {
     /// 0 ..< 16384.
-    public let rawValue: UInt16
+    @usableFromInline package let rawValue: UInt16
 
     /// Slots there are.
-    public static let count = 16384
+    package static let count = 16384
 
     /// The slot numbered `rawValue`, which must be below `count`.
-    @inlinable public init(_ rawValue: UInt16) {
+    @inlinable package init(_ rawValue: UInt16) {
         precondition(rawValue < 16384, "there are 16384 slots")
         self.rawValue = rawValue
     }
 
     /// Which of so many cores owns it: slots are laid over the cores in equal runs.
-    @inlinable public func owner(amongCores count: Int) -> Int { (Int(rawValue) &* count) >> 14 }
+    @inlinable package func owner(amongCores count: Int) -> Int { (Int(rawValue) &* count) >> 14 }
 
     /// The owner in cluster mode: stripes of `stripeWidth` slots, a power of two, are dealt out to the cores in turn. With nil,
     /// the same as `owner(amongCores:)`.
@@ -30,17 +30,17 @@
     }
 
     /// The slots that core `core` of so many owns: `owner` seen from the other side.
-    public static func owned(by core: Int, of count: Int) -> ClosedRange<UInt16> {
+    package static func owned(by core: Int, of count: Int) -> ClosedRange<UInt16> {
         let first = (core * Slot.count + count - 1) / count
         let end = ((core + 1) * Slot.count + count - 1) / count
         return UInt16(first)...UInt16(end - 1)
     }
 
     /// By number.
-    @inlinable public static func < (left: Slot, right: Slot) -> Bool { left.rawValue < right.rawValue }
+    @inlinable package static func < (left: Slot, right: Slot) -> Bool { left.rawValue < right.rawValue }
 
     /// The slot that `key` belongs to.
-    @inlinable public static func of(key: RawSpan) -> Slot {
+    @inlinable package static func of(key: RawSpan) -> Slot {
         #if canImport(CShims)
             // Safe: it reads only the key's bytes.
             let sum = unsafe key.withUnsafeBytes {
@@ -89,7 +89,7 @@
     }
 
     /// The CRC-16/XMODEM of `bytes`.
-    public static func checksum(_ bytes: RawSpan) -> UInt16 { checksum(bytes, 0, bytes.byteCount) }
+    package static func checksum(_ bytes: RawSpan) -> UInt16 { checksum(bytes, 0, bytes.byteCount) }
 
     /// The checksum of bytes `start` ..< `end`, eight a step.
     ///

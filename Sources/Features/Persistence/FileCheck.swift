@@ -17,8 +17,8 @@ package protocol FileCheck {
 }
 
 /// Why a check or a repair came to nothing.
-public struct CheckFailure: Error, CustomStringConvertible {
+package struct CheckFailure: Error, CustomStringConvertible {
     package let text: String
     /// A sentence.
-    public var description: String { text }
+    package var description: String { text }
 }

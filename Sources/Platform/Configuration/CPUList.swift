@@ -1,10 +1,10 @@
 /// CPU numbers as the kernel writes them: `0-3,8`.
-public enum CPUList {
+package enum CPUList {
     /// The most cores that a node can have.
     package static let coresMax = 1024
 
     /// The numbers in the order given, each once; nil when the text is no such list.
-    public static func parse(_ text: String) -> [Int]? {
+    package static func parse(_ text: String) -> [Int]? {
         var cpus: [Int] = []
         if text.isEmpty { return cpus }
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
@@ -18,7 +18,7 @@ public enum CPUList {
     }
 
     /// The list in its shortest form: neighbours that count upwards become a range.
-    public static func text(_ cpus: [Int]) -> String {
+    package static func text(_ cpus: [Int]) -> String {
         var ranges: [ClosedRange<Int>] = []
         for cpu in cpus {
             if let last = ranges.last, last.upperBound + 1 == cpu {

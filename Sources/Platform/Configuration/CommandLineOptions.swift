@@ -4,9 +4,9 @@
 /// - `--name` starts a directive; what follows is its values. The first argument after a name is a value even if it
 ///   starts with `--` (a password may), except after `--save`, where nothing means "never".
 /// - Name and value may come in one argument: `"--port 7000"` or `--port=7000`.
-public struct CommandLineOptions: Equatable, Sendable {
+package struct CommandLineOptions: Equatable, Sendable {
     /// What the program is asked to do instead of running; written as `--check-config` and so on, without a value.
-    public enum Switch: String, Sendable, CaseIterable {
+    package enum Switch: String, Sendable, CaseIterable {
         /// Read the configuration and say what is wrong with it.
         case checkConfig = "check-config"
         /// Print every directive.
@@ -37,12 +37,12 @@ public struct CommandLineOptions: Equatable, Sendable {
     package var file: String?
     package var options: [Option] = []
     /// The switches given.
-    public var switches: Set<Switch> = []
+    package var switches: Set<Switch> = []
 
     /// Takes the arguments apart.
     ///
     /// - Parameter arguments: Without the program's name and the subcommand.
-    public init(_ arguments: [String]) throws(ConfigError) {
+    package init(_ arguments: [String]) throws(ConfigError) {
         if let letter = ["-h": Switch.help, "-v": .version][arguments.first ?? ""], arguments.count == 1 {
             switches = [letter]
             return

@@ -3,13 +3,13 @@ import Commands
 import Wire
 
 /// CONFIG GET, SET and REWRITE as functions over values. Node finds out who asks and writes the reply.
-public enum ConfigCommand {
+package enum ConfigCommand {
     /// The reply to what cannot be done while data is being loaded.
     /// Names and values for the patterns given, each name once.
     ///
     /// A pattern without `* ? [` is a name, shown as the client wrote it. Redis answers in the order of its hash
     /// table, which differs from start to start; here names asked for by name come first, then the list's order.
-    public static func get(_ patterns: [String], from store: SettingsStore) -> [(name: String, value: String)]
+    package static func get(_ patterns: [String], from store: SettingsStore) -> [(name: String, value: String)]
     {
         var found: [(name: String, value: String)] = []
         var seen: Set<String> = []
@@ -30,9 +30,9 @@ public enum ConfigCommand {
     }
 
     /// Why CONFIG SET changed nothing: the error reply's text, its code included.
-    public struct SetError: Error, Equatable, Sendable {
+    package struct SetError: Error, Equatable, Sendable {
         /// `ERR CONFIG SET failed (possibly related to argument 'hz') - ...`.
-        public let text: String
+        package let text: String
 
         package init(text: String) { self.text = text }
 
@@ -47,7 +47,7 @@ public enum ConfigCommand {
     ///   - arguments: What stands after `CONFIG SET`; the caller has checked that there are at least two.
     ///   - mayChangeGuarded: Whether `enable-protected-configs` admits this client.
     ///   - isLoading: Whether the node is loading its data.
-    public static func set(
+    package static func set(
         _ arguments: [String], in store: SettingsStore, mayChangeGuarded: Bool, isLoading: Bool = false,
         files: ConfigFiles = .system
     ) throws(SetError) -> SettingsStore {
@@ -105,7 +105,7 @@ public enum ConfigCommand {
     }
 
     /// Writes the store into its file. The error reply's text on failure.
-    public static func rewrite(
+    package static func rewrite(
         _ store: SettingsStore, files: ConfigFiles = .system
     ) throws(SetError) {
         guard let file = store.file else {

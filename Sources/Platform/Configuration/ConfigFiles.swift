@@ -1,11 +1,11 @@
 import Glibc
 
 /// The file system as configuration needs it: a value, so that tests bring their own.
-public struct ConfigFiles: Sendable {
+package struct ConfigFiles: Sendable {
     /// Why the file system said no.
-    public struct Refusal: Error, Equatable, Sendable {
+    package struct Refusal: Error, Equatable, Sendable {
         /// The operating system's words: `No such file or directory`.
-        public let text: String
+        package let text: String
 
         package init(text: String) { self.text = text }
 
@@ -13,9 +13,9 @@ public struct ConfigFiles: Sendable {
     }
 
     /// A file's bytes. The path `-` is standard input.
-    public var read: @Sendable (_ path: String) -> Result<[UInt8], Refusal>
+    package var read: @Sendable (_ path: String) -> Result<[UInt8], Refusal>
     /// The paths that match a shell pattern, sorted.
-    public var match: @Sendable (_ pattern: String) -> [String]
+    package var match: @Sendable (_ pattern: String) -> [String]
     /// Nil when the path is a folder one can enter; else why not.
     var folderRefusal: @Sendable (_ path: String) -> Refusal?
     /// Puts bytes in the place of a file, all or nothing, lasting.
@@ -24,7 +24,7 @@ public struct ConfigFiles: Sendable {
     var readAgain: (@Sendable (_ path: String) -> Result<[UInt8], Refusal>)?
 
     /// The real file system.
-    public static let system = ConfigFiles(
+    package static let system = ConfigFiles(
         read: systemRead, match: systemMatch, folderRefusal: systemFolderRefusal, replace: systemReplace,
         readAgain: systemReadAgain)
 
@@ -158,7 +158,7 @@ private func systemReplace(_ path: String, _ bytes: [UInt8]) -> Result<Void, Con
 }
 
 /// The folder this process works in.
-public func workingFolder() -> String {
+package func workingFolder() -> String {
     guard let path = unsafe getcwd(nil, 0) else { return "." }
     // getcwd allocated it for us.
     defer { unsafe free(path) }

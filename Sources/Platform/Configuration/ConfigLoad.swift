@@ -4,11 +4,11 @@ import Commands
 /// line comes last.
 
 /// A configuration that cannot be used. One line says where and why.
-public struct ConfigError: Error, Equatable, Sendable, CustomStringConvertible {
+package struct ConfigError: Error, Equatable, Sendable, CustomStringConvertible {
     /// `redis.conf:12`, or `command line`.
-    public let place: String
+    package let place: String
     /// What is wrong there.
-    public let text: String
+    package let text: String
     /// The file may be fine, but it is a pipe that has been read before.
     var isAboutStream = false
 
@@ -17,11 +17,11 @@ public struct ConfigError: Error, Equatable, Sendable, CustomStringConvertible {
     }
 
     /// `redis.conf:12: port: argument must be between 0 and 65535 inclusive`.
-    public var description: String { "\(place): \(text)" }
+    package var description: String { "\(place): \(text)" }
 }
 
 /// Reads configuration into a store.
-public struct ConfigLoad {
+package struct ConfigLoad {
     /// `include` may nest this deep: a file that includes itself is found out here, and open files stay few.
     static let depthMax = 16
 
@@ -46,7 +46,7 @@ public struct ConfigLoad {
     }
 
     /// The store that a command line asks for.
-    public static func run(
+    package static func run(
         _ line: CommandLineOptions, files: ConfigFiles = .system
     ) throws(ConfigError) -> SettingsStore {
         var load = ConfigLoad(files: files)

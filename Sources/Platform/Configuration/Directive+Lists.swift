@@ -80,15 +80,15 @@ extension Directive {
 }
 
 /// Per client class: how much a slow reader may leave unread.
-public struct BufferLimits: Sendable, Equatable {
+package struct BufferLimits: Sendable, Equatable {
     /// One class's limits. Zero bytes: no limit.
-    public struct Limit: Sendable, Equatable {
+    package struct Limit: Sendable, Equatable {
         /// Bytes at which the client is cut at once.
-        public var hardBytes: UInt64
+        package var hardBytes: UInt64
         /// Bytes at which it is cut after `softSeconds` without falling below.
-        public var softBytes: UInt64
+        package var softBytes: UInt64
         /// How long it may stay above `softBytes`.
-        public var softSeconds: Int64
+        package var softSeconds: Int64
 
         package init(hardBytes: UInt64, softBytes: UInt64, softSeconds: Int64) {
             (self.hardBytes, self.softBytes, self.softSeconds) = (hardBytes, softBytes, softSeconds)
@@ -96,11 +96,11 @@ public struct BufferLimits: Sendable, Equatable {
     }
 
     /// Ordinary clients.
-    public var normal = Limit(hardBytes: 0, softBytes: 0, softSeconds: 0)
+    package var normal = Limit(hardBytes: 0, softBytes: 0, softSeconds: 0)
     /// Replicas.
-    public var replica = Limit(hardBytes: 0, softBytes: 0, softSeconds: 0)
+    package var replica = Limit(hardBytes: 0, softBytes: 0, softSeconds: 0)
     /// Subscribers.
-    public var pubsub = Limit(hardBytes: 0, softBytes: 0, softSeconds: 0)
+    package var pubsub = Limit(hardBytes: 0, softBytes: 0, softSeconds: 0)
 
     /// No limits.
     package static let none = BufferLimits()

@@ -5,9 +5,9 @@ import Durability
 /// The complaints are worded as redis-server 7.0.15 words them, since clients' tests compare them.
 
 /// Why a value was not taken.
-public struct Complaint: Error, Equatable, Sendable {
+package struct Complaint: Error, Equatable, Sendable {
     /// The sentence, without the directive's name.
-    public let text: String
+    package let text: String
 
     package init(_ text: String) { self.text = text }
 

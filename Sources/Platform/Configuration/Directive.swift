@@ -3,9 +3,9 @@
 /// `CONFIG GET/SET/REWRITE`, `redis.conf`, the command line, `--help` and the tests all read the one list in
 /// `Directive.all`. A directive's value is kept as text, in the form in which `CONFIG GET` shows it; what the engine
 /// reads is the typed `Settings` made from those texts.
-public struct Directive: Sendable {
+package struct Directive: Sendable {
     /// What a value looks like, and so how it is read, checked and written.
-    public enum Kind: Sendable {
+    package enum Kind: Sendable {
         /// `yes` or `no`.
         case flag
         /// One of these words, in any letter case.
@@ -55,7 +55,7 @@ public struct Directive: Sendable {
     }
 
     /// When a value may change.
-    public enum Change: Sendable {
+    package enum Change: Sendable {
         /// By `CONFIG SET`, at any time.
         case live
         /// By the file or the command line only.
@@ -68,7 +68,7 @@ public struct Directive: Sendable {
     }
 
     /// What Coronet does with the value.
-    public enum Standing: Sendable, Equatable {
+    package enum Standing: Sendable, Equatable {
         /// It takes effect.
         case honoured
         /// It is one of Redis's, accepted, kept and reported; the sentence says why it has no effect.
@@ -79,7 +79,7 @@ public struct Directive: Sendable {
     }
 
     /// The headings of `--help`, in order.
-    public enum Group: String, Sendable, CaseIterable {
+    package enum Group: String, Sendable, CaseIterable {
         case network = "Network"
         case security = "Security"
         case cores = "Cores and rings"
@@ -98,21 +98,21 @@ public struct Directive: Sendable {
     }
 
     /// The name, as `CONFIG GET` shows it.
-    public let name: String
+    package let name: String
     /// A second name of the same value, from the days before Redis renamed it.
-    public let alias: String?
+    package let alias: String?
     /// How its value is read.
-    public let kind: Kind
+    package let kind: Kind
     /// The value when nobody sets it, as `CONFIG GET` shows it.
-    public let defaultText: String
+    package let defaultText: String
     /// When it may change.
-    public let change: Change
+    package let change: Change
     /// Whether it takes effect.
-    public let standing: Standing
+    package let standing: Standing
     /// Where `--help` shows it.
-    public let group: Group
+    package let group: Group
     /// One line of help.
-    public let help: String
+    package let help: String
     /// Whether it decides where the data comes from and goes to, and so keeps its value until all is loaded.
     let staysWhileLoading: Bool
 
@@ -134,9 +134,9 @@ public struct Directive: Sendable {
 }
 
 /// A directive's place in `Directive.all`.
-public struct DirectiveID: Hashable, Sendable {
+package struct DirectiveID: Hashable, Sendable {
     /// The index into `Directive.all`.
-    public let index: Int
+    package let index: Int
 }
 
 extension Directive.Kind {

@@ -3,9 +3,9 @@
 ///
 ///     {"switches":[{"name","help"}],
 ///      "directives":[{"name","alias","group","help","default","value","values","change","standing","reason"}]}
-public enum DirectiveDescription {
+package enum DirectiveDescription {
     /// The whole object, on many lines, without the last newline.
-    public static var json: String {
+    package static var json: String {
         let switches = CommandLineOptions.Switch.allCases.map { one in
             JSON.members([("name", .text(one.rawValue)), ("help", .text(one.help))]).encoded
         }

@@ -1,5 +1,5 @@
 /// What `coronet node --help` prints: every directive that has an effect, under its heading, with its default.
-public enum DirectiveHelp {
+package enum DirectiveHelp {
     private static var usage: [String] {
         let lines = [
             "usage: coronet node [redis.conf | -] [--directive value ...]",
@@ -30,7 +30,7 @@ public enum DirectiveHelp {
     }
 
     /// The whole text, without the last newline.
-    public static var text: String {
+    package static var text: String {
         var lines = usage
         lines += [
             "",

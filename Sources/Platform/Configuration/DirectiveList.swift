@@ -1,7 +1,7 @@
 /// The one list of configuration directives.
 extension Directive {
     /// Every directive, group by group. `DirectiveID` counts in this order.
-    public static let all: [Directive] =
+    package static let all: [Directive] =
         [
             networkDirectives, securityDirectives, accessDirectives, coreDirectives, ioDirectives,
             memoryDirectives,
@@ -23,13 +23,13 @@ extension Directive {
     }()
 
     /// The directive called so, in any letter case, by its name or its alias.
-    public static func find(_ name: String) -> DirectiveID? { places[name.lowercased()] }
+    package static func find(_ name: String) -> DirectiveID? { places[name.lowercased()] }
 
     /// The directive at a place.
-    public static subscript(_ id: DirectiveID) -> Directive { all[id.index] }
+    package static subscript(_ id: DirectiveID) -> Directive { all[id.index] }
 
     /// Every name that `CONFIG GET` knows, aliases included, with its directive.
-    public static let names: [(name: String, id: DirectiveID)] = all.enumerated().flatMap {
+    package static let names: [(name: String, id: DirectiveID)] = all.enumerated().flatMap {
         index, directive in
         [directive.name, directive.alias].compactMap { $0 }.map { ($0, DirectiveID(index: index)) }
     }
@@ -41,7 +41,7 @@ extension Directive {
     ]
 
     /// Whether a word of the command line says that a secret follows.
-    public static func isSecret(_ option: String) -> Bool {
+    package static func isSecret(_ option: String) -> Bool {
         option.hasPrefix("--") && secrets.contains(option.dropFirst(2).lowercased())
     }
 

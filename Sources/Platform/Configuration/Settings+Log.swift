@@ -2,31 +2,31 @@ import Durability
 
 extension Settings {
     /// What the directives say of the append-only file.
-    public struct Log: Sendable, Equatable {
+    package struct Log: Sendable, Equatable {
         /// `appendonly`
-        public var isOn: Bool
+        package var isOn: Bool
         /// `appendfsync`
-        public var policy: SyncPolicy
+        package var policy: SyncPolicy
         /// `appendfilename`
-        public var fileName: String
+        package var fileName: String
         /// `appenddirname`
-        public var folderName: String
+        package var folderName: String
         /// `no-appendfsync-on-rewrite`
-        public var suspendsSyncDuringRewrite: Bool
+        package var suspendsSyncDuringRewrite: Bool
         /// `auto-aof-rewrite-percentage`
-        public var rewritePercentage: Int
+        package var rewritePercentage: Int
         /// `auto-aof-rewrite-min-size`
-        public var rewriteBytesMin: Int
+        package var rewriteBytesMin: Int
         /// `aof-load-truncated`
-        public var loadsTruncated: Bool
+        package var loadsTruncated: Bool
         /// `aof-timestamp-enabled`
-        public var marksTime: Bool
+        package var marksTime: Bool
         /// `aof-checksums`
-        public var hasChecksums: Bool
+        package var hasChecksums: Bool
         /// `aof-use-rdb-preamble`
-        public var usesSnapshotBase: Bool
+        package var usesSnapshotBase: Bool
         /// `aof-commit-method`; nil: to be found out.
-        public var commitMethod: CommitMethod?
+        package var commitMethod: CommitMethod?
         /// `aof-background-writes`
         package var writesInBackground: Bool
 

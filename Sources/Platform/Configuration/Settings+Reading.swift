@@ -3,7 +3,7 @@ import Keyspace
 /// From texts to types. The one place that knows which directive fills which field.
 extension Settings {
     /// What the store says. Every text in a store was checked when it came in.
-    public init(_ store: SettingsStore) {
+    package init(_ store: SettingsStore) {
         bind = store["bind"].split(separator: " ").map {
             $0.first == "-"
                 ? BindAddress(address: String($0.dropFirst()), isOptional: true)

@@ -2,17 +2,17 @@ import Keyspace
 
 /// What the engine reads: every honoured directive, typed. A plain value; each core holds its own copy and gets a
 /// new one when `CONFIG SET` changes something.
-public struct Settings: Sendable, Equatable {
+package struct Settings: Sendable, Equatable {
     /// One address of `bind`.
-    public struct BindAddress: Sendable, Equatable {
+    package struct BindAddress: Sendable, Equatable {
         /// An IP address, a host name, or `*` (IPv4) or `::*` (IPv6) for all.
-        public var address: String
+        package var address: String
         /// Whether it is skipped when this machine does not have it.
-        public var isOptional: Bool
+        package var isOptional: Bool
     }
 
     /// Whom a guarded command serves.
-    public enum Admission: String, Sendable {
+    package enum Admission: String, Sendable {
         /// Nobody.
         case no
         /// Everybody.
@@ -22,7 +22,7 @@ public struct Settings: Sendable, Equatable {
     }
 
     /// When cores run before all else on their CPUs.
-    public enum Realtime: String, Sendable, CaseIterable {
+    package enum Realtime: String, Sendable, CaseIterable {
         /// Never.
         case no
         /// While a snapshot or a log's base is written, if the system allows it.
@@ -32,7 +32,7 @@ public struct Settings: Sendable, Equatable {
     }
 
     /// The least that is worth a log line.
-    public enum LogLevel: String, Sendable, CaseIterable {
+    package enum LogLevel: String, Sendable, CaseIterable {
         /// Everything.
         case debug
         /// Much.
@@ -46,7 +46,7 @@ public struct Settings: Sendable, Equatable {
     }
 
     /// How log lines look.
-    public enum LogFormat: String, Sendable {
+    package enum LogFormat: String, Sendable {
         /// For people.
         case plain
         /// One JSON object a line.
@@ -57,43 +57,43 @@ public struct Settings: Sendable, Equatable {
 
     // Network.
     /// Addresses to listen on.
-    public var bind: [BindAddress]
+    package var bind: [BindAddress]
     /// TCP port; 0: none.
-    public var port: UInt16
+    package var port: UInt16
     /// Path of the Unix socket; empty: none.
-    public var unixSocket: String
+    package var unixSocket: String
     /// Its mode; 0: as the umask says.
-    public var unixSocketMode: UInt32
+    package var unixSocketMode: UInt32
     /// Backlog for listen(2).
-    public var tcpBacklog: Int32
+    package var tcpBacklog: Int32
     /// Seconds before the first keep-alive probe; 0: none.
-    public var tcpKeepaliveSeconds: Int32
+    package var tcpKeepaliveSeconds: Int32
     /// Seconds a client may idle; 0: for ever.
-    public var clientTimeoutSeconds: Int32
+    package var clientTimeoutSeconds: Int32
 
     // Security.
     /// The password's bytes; empty: none needed.
-    public var password: [UInt8]
+    package var password: [UInt8]
     /// Whether clients from elsewhere are refused while there is no password.
-    public var protectedMode: Bool
+    package var protectedMode: Bool
     /// Who may change dir and dbfilename.
-    public var protectedConfigs: Admission
+    package var protectedConfigs: Admission
     /// Who may use DEBUG.
-    public var debugCommand: Admission
+    package var debugCommand: Admission
 
     // Cores and rings.
     /// CPUs to run on, one core each; empty: all that this process may use.
-    public var cpus: [Int]
+    package var cpus: [Int]
     /// Whether threads are pinned.
-    public var cpuPinning: Bool
+    package var cpuPinning: Bool
     /// When cores run before all else on their CPUs.
-    public var realtime: Realtime
+    package var realtime: Realtime
     /// `auto`, `io_uring` or `epoll`.
     package var ioBackendName: String
     /// Whether each core has a port of its own.
-    public var corePorts: Bool
+    package var corePorts: Bool
     /// The first core's port (`core-port-base`, or the port after `port`).
-    public var corePortBase: UInt16
+    package var corePortBase: UInt16
     /// 0: off.
     package var memcachedPort: UInt16
     /// `memcached-unixsocket`, and its mode.
@@ -102,94 +102,94 @@ public struct Settings: Sendable, Equatable {
     /// `memcached-protected-mode`
     package var protectsMemcachedPort: Bool
     /// Submission queue entries a ring.
-    public var ringEntries: UInt32
+    package var ringEntries: UInt32
     /// How long a busy core may let a request wait for others; 0: not at all.
-    public var coalesceMicros: UInt32
+    package var coalesceMicros: UInt32
     /// From how long a turn is slow; 0: turns are not timed.
     package var slowTurnMicros: UInt32
     /// Receive buffers a core.
-    public var receiveBuffers: UInt32
+    package var receiveBuffers: UInt32
     /// Bytes of each.
-    public var receiveBufferBytes: UInt32
+    package var receiveBufferBytes: UInt32
     /// Whether to ask for huge pages.
-    public var hugePages: Bool
+    package var hugePages: Bool
     /// Whether to bind memory to the core's NUMA node.
-    public var numa: Bool
+    package var numa: Bool
     /// Whether commands on several shards are atomic. False only for the test that shows what that is for.
-    public var ordersMultiShardCalls: Bool
+    package var ordersMultiShardCalls: Bool
     /// Address space for each shard; 0: chosen from the machine's memory.
-    public var shardReserveBytes: UInt64
+    package var shardReserveBytes: UInt64
 
     // Memory and expiry.
     /// Number of databases.
-    public var databases: Int
+    package var databases: Int
     /// Bytes of data for the whole node; 0: no limit.
-    public var maxMemoryBytes: UInt64
+    package var maxMemoryBytes: UInt64
     /// Bytes of the buffers of all clients; 0: no limit.
-    public var clientBytesMax: UInt64
+    package var clientBytesMax: UInt64
     /// The policy's name.
-    public var maxMemoryPolicy: EvictionPolicy
+    package var maxMemoryPolicy: EvictionPolicy
     /// Keys sampled for one eviction.
-    public var maxMemorySamples: Int32
+    package var maxMemorySamples: Int32
     /// 0 to 100: how long a slice of eviction may take.
-    public var evictionTenacity: Int32
+    package var evictionTenacity: Int32
     /// Whether shards are compacted when too much of their pages is waste.
-    public var activeDefrag: Bool
+    package var activeDefrag: Bool
     /// Bytes of waste that are not worth it.
-    public var defragIgnoredBytes: UInt64
+    package var defragIgnoredBytes: UInt64
     /// Percent of waste from which on it works.
-    public var defragPercentMin: Int32
+    package var defragPercentMin: Int32
     /// Percent of waste at which it works hardest.
-    public var defragPercentMax: Int32
+    package var defragPercentMax: Int32
     /// Least percent of a core's time.
-    public var defragEffortMin: Int32
+    package var defragEffortMin: Int32
     /// Most percent of a core's time.
-    public var defragEffortMax: Int32
+    package var defragEffortMax: Int32
     /// Slope of the access counter.
-    public var lfuLogFactor: Int32
+    package var lfuLogFactor: Int32
     /// Minutes a step of its decay.
-    public var lfuDecayMinutes: Int32
+    package var lfuDecayMinutes: Int32
     /// What INFO reports as Redis's background rounds a second.
-    public var backgroundHertz: Int32
+    package var backgroundHertz: Int32
 
     // Clients and limits.
     /// Connections at a time.
-    public var maxClients: UInt32
+    package var maxClients: UInt32
     /// `maxclients-reserve`
     package var clientReserve: Int
     /// What may wait to be sent.
-    public var outputBufferLimits: BufferLimits
+    package var outputBufferLimits: BufferLimits
     /// Bytes of an unfinished request.
-    public var queryBufferLimitBytes: UInt64
+    package var queryBufferLimitBytes: UInt64
     /// Longest argument.
-    public var maxBulkBytes: UInt64
+    package var maxBulkBytes: UInt64
     /// Whether the commands of a pipeline take effect one after the other, also across cores.
     package var hasStrictPipelineOrder: Bool
 
     // Logs and latency.
     /// The least worth a line.
-    public var logLevel: LogLevel
+    package var logLevel: LogLevel
     /// `crash-log-enabled`
     package var reportsCrashes: Bool
     /// File; empty: standard output.
-    public var logFile: String
+    package var logFile: String
     /// Look of the lines.
-    public var logFormat: LogFormat
+    package var logFormat: LogFormat
     /// `COMMANDLOG` and the statistics by slot.
     package var traffic: TrafficSettings
     /// From how long on a command is slow; negative: never.
-    public var slowLogMicroseconds: Int64
+    package var slowLogMicroseconds: Int64
     /// Entries kept.
-    public var slowLogEntriesMax: Int64
+    package var slowLogEntriesMax: Int64
     /// From how long on a delay is recorded; 0: never.
-    public var latencyMonitorMilliseconds: Int64
+    package var latencyMonitorMilliseconds: Int64
     /// Whether commands are timed.
-    public var latencyTracking: Bool
+    package var latencyTracking: Bool
     /// What INFO latencystats shows.
-    public var latencyPercentiles: [Double]
+    package var latencyPercentiles: [Double]
 
     /// The append-only file.
-    public var log: Log
+    package var log: Log
     package var replication: ReplicationSettings
     package var access: AccessSettings
     package var io: IOSettings
@@ -204,18 +204,18 @@ public struct Settings: Sendable, Equatable {
 
     // Process.
     /// Working folder.
-    public var folder: String
+    package var folder: String
     /// A snapshot is due after so many seconds with so many changes.
-    public struct SavePoint: Sendable, Equatable {
+    package struct SavePoint: Sendable, Equatable {
         /// More than so many.
-        public var seconds: Int64
+        package var seconds: Int64
         /// At least so many.
-        public var changes: UInt64
+        package var changes: UInt64
     }
     /// When snapshots are due; none: never by themselves.
-    public var savePoints: [SavePoint]
+    package var savePoints: [SavePoint]
     /// Whether a signal to stop has a snapshot written first.
-    public enum StopSaving: Sendable, Equatable {
+    package enum StopSaving: Sendable, Equatable {
         case withSavePoints, always, never
 
         /// `default`, `save force`, ...
@@ -225,9 +225,9 @@ public struct Settings: Sendable, Equatable {
         }
     }
     /// Whether SIGINT saves first.
-    public var savingOnInterrupt: StopSaving
+    package var savingOnInterrupt: StopSaving
     /// Whether SIGTERM does.
-    public var savingOnTerminate: StopSaving
+    package var savingOnTerminate: StopSaving
     /// Whether SIGINT and SIGTERM have a cluster primary hand over to a replica first.
     package var handsOverOnInterrupt = false
     package var handsOverOnTerminate = false
@@ -235,28 +235,28 @@ public struct Settings: Sendable, Equatable {
     package var isSafeOnInterrupt = false
     package var isSafeOnTerminate = false
     /// Whether writes are refused after a failed snapshot.
-    public var stopsWritesAfterFailedSave: Bool
+    package var stopsWritesAfterFailedSave: Bool
     /// The snapshot's file; empty: none is loaded or written.
-    public var snapshotFile: String
+    package var snapshotFile: String
     /// Whether its strings are compressed.
-    public var snapshotCompresses: Bool
+    package var snapshotCompresses: Bool
     /// Whether it ends with a checksum.
-    public var snapshotSums: Bool
+    package var snapshotSums: Bool
     /// Whether it is forced to the disk piece by piece.
-    public var snapshotSyncsOnTheWay: Bool
+    package var snapshotSyncsOnTheWay: Bool
     /// From so many bytes of data on it is written past the page cache.
-    public var snapshotDirectBytesMin: Int
+    package var snapshotDirectBytesMin: Int
     /// Microseconds to wait after every few keys: tests want snapshots that take their time.
-    public var keySaveDelayMicros: Int32
+    package var keySaveDelayMicros: Int32
     /// Seconds for replies still on their way at a shutdown.
-    public var shutdownSeconds: Int32
+    package var shutdownSeconds: Int32
 
     /// Address told to cluster clients; empty: the one they came by.
-    public var announcedAddress: String
+    package var announcedAddress: String
     package var cluster: Clustering
 
     /// The defaults.
-    public init() { self.init(SettingsStore()) }
+    package init() { self.init(SettingsStore()) }
 }
 
 extension Settings {

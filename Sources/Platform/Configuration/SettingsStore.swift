@@ -5,7 +5,7 @@ import Keyspace
 /// Every directive's value, as text. A plain value: copy it, change the copy, throw it away if the change fails.
 ///
 /// One copy lives with whoever answers `CONFIG`; the cores get the typed `Settings` made from it.
-public struct SettingsStore: Sendable {
+package struct SettingsStore: Sendable {
     /// By `DirectiveID`.
     private var texts: [String] {
         didSet {
@@ -20,7 +20,7 @@ public struct SettingsStore: Sendable {
     /// Where somebody set it, be it to the default: `redis.conf:12`, `command line`; nil if nobody did.
     private var places: [String?]
     /// The file that `CONFIG REWRITE` writes; nil when the node was started without one.
-    public var file: String?
+    package var file: String?
     /// The `rename-command` lines. CONFIG neither shows nor changes them.
     package var renames = CommandRenames()
     /// From `user` lines, the ACL file, `requirepass` and the ACL command.
@@ -35,16 +35,16 @@ public struct SettingsStore: Sendable {
     private(set) var revision: UInt64 = 0
 
     /// Every directive at its default.
-    public init() {
+    package init() {
         texts = Directive.all.map(\.defaultText)
         places = Directive.all.map { _ in nil }
     }
 
     /// A value, as `CONFIG GET` shows it.
-    public subscript(_ id: DirectiveID) -> String { texts[id.index] }
+    package subscript(_ id: DirectiveID) -> String { texts[id.index] }
 
     /// The value of a directive that exists.
-    public subscript(_ name: String) -> String {
+    package subscript(_ name: String) -> String {
         guard let id = Directive.find(name) else { preconditionFailure("no directive is called \(name)") }
         return texts[id.index]
     }
@@ -75,7 +75,7 @@ public struct SettingsStore: Sendable {
     }
 
     /// What is wrong with a directive's value, behind the place where it was given.
-    public func complaint(about name: String, _ text: String) -> String {
+    package func complaint(about name: String, _ text: String) -> String {
         let place = Directive.find(name).flatMap { places[$0.index] }
         return (place.map { $0 + ": " } ?? "") + "\(name): \(text)"
     }
@@ -127,7 +127,7 @@ public struct SettingsStore: Sendable {
     package func integer<Number: FixedWidthInteger>(_ name: String) -> Number { Number(self[name]) ?? 0 }
 
     /// Sentences about directives that were given and have no effect: one a reason.
-    public func notes() -> [String] {
+    package func notes() -> [String] {
         var names: [String: [String]] = [:]
         var reasons: [String] = []
         for (index, directive) in Directive.all.enumerated() where places[index] != nil {

@@ -11,9 +11,9 @@
 /// socket, and the loop runs over the simulated ring.
 
 /// An option that cannot be understood or fulfilled.
-public struct OptionError: Error, CustomStringConvertible, Sendable {
+package struct OptionError: Error, CustomStringConvertible, Sendable {
     /// One sentence that names the option.
-    public let description: String
+    package let description: String
 
     init(_ description: String) { self.description = description }
 }

@@ -7,12 +7,12 @@ import Configuration
 import Service
 
 /// Examines a machine on behalf of a node with given settings.
-public enum Doctor {
+package enum Doctor {
     /// Every check, in the order in which a report shows them: what keeps a node from starting comes first.
     static let checks: [Check] = ringChecks + limitChecks + memoryChecks + processorChecks + networkChecks
 
     /// One finding a check. Pure: it looks at nothing but its arguments.
-    public static func examine(_ surroundings: Surroundings, for settings: Settings) -> [Finding] {
+    package static func examine(_ surroundings: Surroundings, for settings: Settings) -> [Finding] {
         checks.map { check in
             let verdict = check.look(surroundings, settings)
             return Finding(

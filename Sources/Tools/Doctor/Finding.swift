@@ -1,7 +1,7 @@
 /// What one check found.
-public struct Finding: Equatable, Sendable {
+package struct Finding: Equatable, Sendable {
     /// How it stands.
-    public enum State: String, Sendable, CaseIterable {
+    package enum State: String, Sendable, CaseIterable {
         /// As it should be.
         case ok
         /// A node runs, but slower, or smaller than it was told to be.
@@ -13,15 +13,15 @@ public struct Finding: Equatable, Sendable {
     }
 
     /// The check's name.
-    public let name: String
+    package let name: String
     /// How it stands.
-    public let state: State
+    package let state: State
     /// What was found, with the numbers.
-    public let found: String
+    package let found: String
     /// Why it matters, in a sentence.
-    public let why: String
+    package let why: String
     /// A command line, or what to do where there is none; nil when there is nothing to do.
-    public let remedy: String?
+    package let remedy: String?
 
     init(name: String, why: String, verdict: Verdict) {
         self.name = name

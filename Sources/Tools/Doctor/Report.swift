@@ -1,19 +1,19 @@
 import Configuration
 
 /// What a doctor hands over: the findings, for people or for programs.
-public struct Report: Sendable {
+package struct Report: Sendable {
     /// One a check.
-    public let findings: [Finding]
+    package let findings: [Finding]
 
     /// A report on these.
-    public init(_ findings: [Finding]) { self.findings = findings }
+    package init(_ findings: [Finding]) { self.findings = findings }
 
     /// 0 when nothing fails, 1 otherwise.
-    public var exitCode: Int32 { findings.contains { $0.state == .fail } ? 1 : 0 }
+    package var exitCode: Int32 { findings.contains { $0.state == .fail } ? 1 : 0 }
 
     /// Lines for people, without the last newline: a line a check; below those that are not well, why it matters and
     /// what to do. At the end the sums.
-    public func text(explained: Bool = false) -> String {
+    package func text(explained: Bool = false) -> String {
         let width = (findings.map(\.name.utf8.count).max() ?? 0) + 2
         let indent = String(repeating: " ", count: 9)
         var lines: [String] = []
@@ -33,7 +33,7 @@ public struct Report: Sendable {
     }
 
     /// One JSON object on one line: `{"ok":true,"findings":[{"check":...,"state":...,"found":...,"why":...,"remedy":...}]}`.
-    public var json: String {
+    package var json: String {
         let list = findings.map { finding in
             JSON.members([
                 ("check", .text(finding.name)), ("state", .text(finding.state.rawValue)),

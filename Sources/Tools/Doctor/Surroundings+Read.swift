@@ -9,7 +9,7 @@ extension Surroundings {
     ///   - root: the folder in which `proc` and `sys` lie.
     ///   - process: whose limits to read: a process id, or `self`.
     ///   - ring: tries to make a ring.
-    public static func read(
+    package static func read(
         root: String = "/", process: String = "self", ring: () -> Ring = Ring.tried
     ) -> Surroundings {
         let files = KernelFiles(root: root)
@@ -115,7 +115,7 @@ extension Surroundings.Limit {
 
 extension Surroundings.Ring {
     /// Makes a ring as a core does, sees it receive, and gives it up again.
-    public static func tried() -> Surroundings.Ring {
+    package static func tried() -> Surroundings.Ring {
         do throws(RingError) {
             let ring = try IORing()
             return .works(

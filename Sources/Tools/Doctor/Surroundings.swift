@@ -4,9 +4,9 @@ import Service
 /// What the machine and this process's place in it look like. A plain value: read once, or made up by a test.
 ///
 /// An optional is nil where the kernel has no such file, or does not let us read it.
-public struct Surroundings: Sendable {
+package struct Surroundings: Sendable {
     /// What came of trying to make a ring.
-    public enum Ring: Equatable, Sendable {
+    package enum Ring: Equatable, Sendable {
         /// It works. Features by name.
         case works(present: [String], absent: [String])
         /// It does not.
@@ -14,13 +14,13 @@ public struct Surroundings: Sendable {
     }
 
     /// A limit of a process; nil stands for none.
-    public struct Limit: Equatable, Sendable {
+    package struct Limit: Equatable, Sendable {
         var soft: UInt64?
         var hard: UInt64?
     }
 
     /// A network device that has hardware behind it and is not down.
-    public struct NetworkDevice: Equatable, Sendable {
+    package struct NetworkDevice: Equatable, Sendable {
         var name: String
         var receiveQueues: Int
         /// Whether the kernel spreads its packets over cores (RPS).

@@ -37,7 +37,7 @@ extension Call {
 
 extension EffectLog {
     /// A call has changed the shard.
-    public mutating func note(_ call: borrowing Call, on shard: inout Shard) {
+    package mutating func note(_ call: borrowing Call, on shard: inout Shard) {
         note(call, CommandTable.profile(of: call.command).propagation, on: &shard)
     }
 
@@ -60,13 +60,13 @@ extension EffectLog {
     }
 
     /// One write of a call over several keys has been applied.
-    public mutating func note(_ write: KeyWrite, of call: borrowing Call, on shard: inout Shard) {
+    package mutating func note(_ write: KeyWrite, of call: borrowing Call, on shard: inout Shard) {
         let key = call.arguments[write.keyIndex]
         noteValue(key, shard.hash(key), in: write.database, at: call.now, on: &shard)
     }
 
     /// Writes a key's present value, so that whoever repeats the stream need not know what came before. Nothing if there is no key.
-    public mutating func restate(
+    package mutating func restate(
         _ key: RawSpan, _ hash: KeyHash, in database: DatabaseIndex, at now: UnixMillis, on shard: inout Shard
     ) {
         guard shard.find(key, hash, in: database, at: now, .peek) != nil else { return }
@@ -75,7 +75,7 @@ extension EffectLog {
 
     /// Keys that the shard has removed by itself since it was last asked. They were removed before whatever is noted
     /// next, so this comes first.
-    public mutating func noteRemovals(of shard: inout Shard, at now: UnixMillis) {
+    package mutating func noteRemovals(of shard: inout Shard, at now: UnixMillis) {
         guard shard.hasRemovals else { return }
         let before = commandCount
         defer { removalCount += commandCount - before }

@@ -1,6 +1,6 @@
-public import Durability
+import Durability
 import Keyspace
-public import Wire
+import Wire
 
 /// What has become of one shard, as requests that bring another shard to the same state: the stream that the
 /// append-only file keeps and that replicas are to be sent. Lives on one core.
@@ -10,17 +10,17 @@ public import Wire
 /// Everything in it is deterministic: no relative times, no chance, no condition that another clock could see
 /// differently. Requests stand in the order in which the shard changed. The buffer is kept, so that a stream that is
 /// written out every turn allocates nothing.
-public struct EffectLog: ~Copyable {
+package struct EffectLog: ~Copyable {
     /// Whether anybody wants to know. While it is false nothing is written.
-    public var isOn = false
+    package var isOn = false
     /// Whether a line `#TS:<seconds>` precedes the first effect of each second.
-    public var marksTime = false
+    package var marksTime = false
     /// Whether whoever takes the stream puts sums into it.
-    public var hasSums = true
+    package var hasSums = true
     /// What the next record presupposes in another core's log.
-    public var presupposed: LogPlace?
+    package var presupposed: LogPlace?
     /// What has been written and not taken.
-    public var writer = ReplyWriter(version: .v2)
+    package var writer = ReplyWriter(version: .v2)
     /// The database that the stream has selected; none at the start of a file.
     private var selected = -1
     private var markedSecond: Int64 = 0
@@ -47,10 +47,10 @@ public struct EffectLog: ~Copyable {
     var spareRecords = Records()
 
     /// A stream that nobody reads yet.
-    public init() {}
+    package init() {}
 
     /// Bytes not taken yet.
-    public var count: Int { writer.buffer.count }
+    package var count: Int { writer.buffer.count }
 
     // MARK: Batches for the journal
 

@@ -2,7 +2,7 @@ import Wire
 
 extension CommandReply {
     /// What HELP of a container answers: each subcommand with its arguments, and what it does.
-    public static func help(of container: CommandID, reply: inout ReplyWriter) {
+    package static func help(of container: CommandID, reply: inout ReplyWriter) {
         let spec = CommandTable.spec(of: container)
         reply.array(1 + 2 * spec.subcommands.count)
         reply.status("\(spec.name.uppercased()) subcommand [argument ...], where subcommand is one of:")

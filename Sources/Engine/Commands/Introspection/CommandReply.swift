@@ -1,9 +1,9 @@
 import Wire
 
 /// What COMMAND answers: the command table, written as replies.
-public enum CommandReply {
+package enum CommandReply {
     /// COMMAND and its subcommands. The request has passed `CommandTable.resolve`.
-    public static func write(
+    package static func write(
         _ subcommand: SubcommandID?, _ arguments: borrowing Arguments, reply: inout ReplyWriter
     ) {
         write(subcommand, arguments, CommandRenames(), reply: &reply)

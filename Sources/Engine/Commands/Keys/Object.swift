@@ -70,7 +70,7 @@ extension Shard {
 
 extension Encoding {
     /// What OBJECT ENCODING calls it.
-    public var name: StaticString {
+    package var name: StaticString {
         switch self {
         case .raw: "raw"
         case .int: "int"

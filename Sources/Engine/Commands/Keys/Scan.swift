@@ -1,5 +1,5 @@
 import Keyspace
-public import Wire
+import Wire
 
 extension Keys {
     /// SCAN cursor [MATCH pattern] [COUNT count] [TYPE type] on one shard: a step from the shard's own cursor.
@@ -21,21 +21,21 @@ extension Keys {
 /// A node of several shards takes the shard from the cursor in a coding of its own, sends that shard the same SCAN with
 /// the shard's own cursor, and when that answers 0 goes on with the next shard's cursor 0. What they found together is one
 /// reply.
-public struct ScanRequest: BitwiseCopyable {
+package struct ScanRequest: BitwiseCopyable {
     /// Where to go on, as the client sent it; 0 starts a walk.
-    public let cursor: UInt64
+    package let cursor: UInt64
     /// How many keys to look at, about.
-    public private(set) var count: Int64 = 10
+    package private(set) var count: Int64 = 10
     private var patternIndex = 0
     private var typeIndex = 0
 
     /// Reads a request that has been found good before.
-    public init?(_ arguments: borrowing Arguments) {
+    package init?(_ arguments: borrowing Arguments) {
         do throws(CommandError) { try self.init(checking: arguments) } catch { return nil }
     }
 
     /// Reads the request, or answers what is wrong with it.
-    public init?(_ call: borrowing Call, reply: inout ReplyWriter) {
+    package init?(_ call: borrowing Call, reply: inout ReplyWriter) {
         do throws(CommandError) {
             try self.init(checking: call.arguments)
         } catch {
@@ -86,7 +86,7 @@ public struct ScanRequest: BitwiseCopyable {
     }
 
     /// Writes the reply: the cursor to go on with, and the keys, `found` bulks.
-    public static func finish(cursor: UInt64, keys: RawSpan, found: Int, reply: inout ReplyWriter) {
+    package static func finish(cursor: UInt64, keys: RawSpan, found: Int, reply: inout ReplyWriter) {
         reply.array(2)
         if let small = Int64(exactly: cursor) {
             reply.bulk(integer: small)

@@ -1,21 +1,21 @@
 import CacheTables
-public import Keyspace
+import Keyspace
 
 /// What a command needs to know of one of its keys, detached from the shard that holds it, so that keys of several
 /// shards can meet on one core.
-public struct KeyImage: Sendable {
+package struct KeyImage: Sendable {
     /// What type of value the key holds; nil for a key that does not exist.
-    public var kind: ValueKind?
+    package var kind: ValueKind?
     /// The value, where the command reads it; empty where it only asks whether the key exists.
-    public var bytes: [UInt8] = []
+    package var bytes: [UInt8] = []
     /// How the value is kept.
-    public var encoding = Encoding.raw
+    package var encoding = Encoding.raw
     /// Whether the value is the key's own (`Shard.isOwn`).
-    public var isOwn = false
+    package var isOwn = false
     /// When the key expires, if it does.
-    public var expiry: UnixMillis?
+    package var expiry: UnixMillis?
     /// How often it is used, as OBJECT FREQ has it.
-    public var frequency = Shard.frequencyOfNew
+    package var frequency = Shard.frequencyOfNew
     var tag = ItemTag()
     var tags = TagList()
     /// In place of `bytes`, where the value is no string.
@@ -30,9 +30,9 @@ public struct KeyImage: Sendable {
 }
 
 /// One change that a command makes to one of its keys.
-public struct KeyWrite: Sendable {
+package struct KeyWrite: Sendable {
     /// What becomes of the key.
-    public enum Change: Sendable {
+    package enum Change: Sendable {
         /// It holds a string.
         case store([UInt8], Encoding, ExpiryChange)
         /// It is gone.
@@ -40,15 +40,15 @@ public struct KeyWrite: Sendable {
     }
 
     /// Which argument of the call is the key.
-    public var keyIndex: Int
+    package var keyIndex: Int
     /// In which database.
-    public var database: DatabaseIndex
+    package var database: DatabaseIndex
     /// What becomes of it.
-    public var change: Change
+    package var change: Change
     /// How often what is stored counts as used; nil: as what it replaces, once more.
-    public var frequency: UInt8?
+    package var frequency: UInt8?
     /// What is stored is the key's own (`Shard.makeOwn`).
-    public var makesOwn = false
+    package var makesOwn = false
     /// The value is this argument of the call, and `change` holds no copy of it.
     var valueIndex: Int?
     /// Done in place of `change`, which then only says whether memory is needed.

@@ -1,5 +1,5 @@
-public import Keyspace
-public import Wire
+import Keyspace
+import Wire
 
 /// Commands whose data flows between keys, in three steps that know nothing of each other's cores:
 ///
@@ -10,10 +10,10 @@ public import Wire
 /// On one shard they run one after the other (`execute`). Across shards the node holds the keys meanwhile. Writes are
 /// applied in order; if one finds no room, those before it are undone with `undo`, and the reply is that of
 /// `refuseForMemory`.
-public enum MultiKey {
+package enum MultiKey {
     /// What is needed of the call's keys that lie on one shard. An image may stand for several keys, whose first it names.
     /// - Parameter keys: which arguments they are, in order.
-    public static func gather(
+    package static func gather(
         _ call: borrowing Call, keys: [Int], on shard: inout Shard
     ) -> [(index: Int, image: KeyImage)] {
         let alone = call.command == .bitop && (try? BitVerb(of: call))?.comparesFirst == true ? 3 : 2
@@ -26,7 +26,7 @@ public enum MultiKey {
 
     /// What is needed of one key.
     /// - Parameter keyIndex: which argument is the key.
-    public static func gather(_ call: borrowing Call, keyIndex: Int, on shard: inout Shard) -> KeyImage {
+    package static func gather(_ call: borrowing Call, keyIndex: Int, on shard: inout Shard) -> KeyImage {
         switch call.command {
         case .bitop where keyIndex > 2:
             return shard.joined(call, CollectionOfOne(keyIndex))
@@ -51,7 +51,7 @@ public enum MultiKey {
 
     /// Decides: writes the reply and says what is to be written. On an error there is nothing to write.
     /// - Parameter images: in the order of `CommandProfile.keyIndices`.
-    public static func combine(
+    package static func combine(
         _ call: borrowing Call, _ images: [KeyImage], reply: inout ReplyWriter
     ) -> [KeyWrite] {
         combine(call, images, copiesValues: true, reply: &reply)
@@ -80,7 +80,7 @@ public enum MultiKey {
 
     /// Makes one change.
     /// - Returns: false if there is no room; then nothing has changed.
-    public static func apply(_ write: KeyWrite, of call: borrowing Call, on shard: inout Shard) -> Bool {
+    package static func apply(_ write: KeyWrite, of call: borrowing Call, on shard: inout Shard) -> Bool {
         let key = call.arguments[write.keyIndex]
         let hash = shard.hash(key)
         shard.noteType(before: write, of: call)
@@ -117,14 +117,14 @@ public enum MultiKey {
 
     /// Takes back a change because a later one of the same call found no room. Only MSETNX makes more than one store,
     /// and its keys did not exist before.
-    public static func undo(_ write: KeyWrite, of call: borrowing Call, on shard: inout Shard) {
+    package static func undo(_ write: KeyWrite, of call: borrowing Call, on shard: inout Shard) {
         var removal = write
         removal.change = .remove
         _ = apply(removal, of: call, on: &shard)
     }
 
     /// The reply of a call whose changes found no room.
-    public static func refuseForMemory(_ call: borrowing Call, reply: inout ReplyWriter) {
+    package static func refuseForMemory(_ call: borrowing Call, reply: inout ReplyWriter) {
         CommandError.outOfMemory.write(for: call, reply: &reply)
     }
 

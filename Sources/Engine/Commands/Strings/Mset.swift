@@ -1,4 +1,4 @@
-public import Keyspace
+import Keyspace
 import Wire
 
 extension Strings {
@@ -32,7 +32,7 @@ extension Strings {
 extension MultiKey {
     /// Stores the call's pairs so that it can be taken back.
     /// - Returns: what the keys held before, in their order; nil where there is no room, and then nothing has changed.
-    public static func storePairsForNow(_ call: borrowing Call, on shard: inout Shard) -> [Replaced]? {
+    package static func storePairsForNow(_ call: borrowing Call, on shard: inout Shard) -> [Replaced]? {
         var replaced: [Replaced] = []
         replaced.reserveCapacity(call.arguments.count / 2)
         #if DEBUG
@@ -52,7 +52,7 @@ extension MultiKey {
     }
 
     /// Gives the call's first keys back what they held before.
-    public static func takeBackPairs(
+    package static func takeBackPairs(
         _ replaced: [Replaced], of call: borrowing Call, on shard: inout Shard
     ) {
         for (count, old) in replaced.enumerated().reversed() {

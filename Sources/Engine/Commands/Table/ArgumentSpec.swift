@@ -1,7 +1,7 @@
 /// One argument in a command's documentation: what COMMAND DOCS tells about it.
-public struct ArgumentSpec: Hashable, Sendable {
+package struct ArgumentSpec: Hashable, Sendable {
     /// What a client should send.
-    public enum Kind: String, Sendable {
+    package enum Kind: String, Sendable {
         case string, integer, double, key, pattern, block
         case unixTime = "unix-time"
         case pureToken = "pure-token"
@@ -9,18 +9,18 @@ public struct ArgumentSpec: Hashable, Sendable {
     }
 
     /// How often it may appear.
-    public struct Occurrence: OptionSet, Hashable, Sendable {
+    package struct Occurrence: OptionSet, Hashable, Sendable {
         /// One bit a property, in print order.
-        public let rawValue: UInt8
+        package let rawValue: UInt8
         /// The set with exactly these bits.
-        public init(rawValue: UInt8) { self.rawValue = rawValue }
+        package init(rawValue: UInt8) { self.rawValue = rawValue }
         /// May be left out.
-        public static let optional = Occurrence(rawValue: 1 << 0)
+        package static let optional = Occurrence(rawValue: 1 << 0)
         /// May be repeated.
-        public static let multiple = Occurrence(rawValue: 1 << 1)
+        package static let multiple = Occurrence(rawValue: 1 << 1)
 
         /// Each repetition carries the token again.
-        public static let eachWithToken = Occurrence(rawValue: 1 << 2)
+        package static let eachWithToken = Occurrence(rawValue: 1 << 2)
 
         static let names: [(Occurrence, StaticString)] = [
             (.optional, "optional"), (.multiple, "multiple"), (.eachWithToken, "multiple_token"),
@@ -28,21 +28,21 @@ public struct ArgumentSpec: Hashable, Sendable {
     }
 
     /// Its name in the documentation.
-    public var name: String
+    package var name: String
     /// What a client should send.
-    public var kind: Kind
+    package var kind: Kind
     /// The word that announces it: `EX` before a number of seconds.
-    public var token: String?
+    package var token: String?
     /// Which key spec a key belongs to.
-    public var keySpecIndex: Int?
+    package var keySpecIndex: Int?
     /// The version that brought it, where that is later than the command.
-    public var since: String?
+    package var since: String?
     /// The version that advised against it.
-    public var deprecatedSince: String?
+    package var deprecatedSince: String?
     /// How often it may appear.
-    public var occurrence: Occurrence = []
+    package var occurrence: Occurrence = []
     /// The parts of a block, the choices of a one-of.
-    public var parts: [ArgumentSpec] = []
+    package var parts: [ArgumentSpec] = []
 
     @inline(never)
     init(_ name: String, _ kind: Kind) {

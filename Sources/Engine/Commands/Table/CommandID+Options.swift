@@ -1,11 +1,11 @@
 import Keyspace
-public import Wire
+import Wire
 
 extension CommandID {
     /// Whether this version understands the words of a write that a primary or an AOF repeats, as far as that can be told without
     /// the data. A later server may know more.
     /// - Parameter request: has a number of arguments that the command accepts.
-    public func knowsOptions(of request: borrowing Arguments) -> Bool {
+    package func knowsOptions(of request: borrowing Arguments) -> Bool {
         if self == .set, request.count == 3 { return true }
         let call = Call(
             self, copy request, hash: .none, database: DatabaseIndex(rawValue: 0),

@@ -4,7 +4,7 @@ import Wire
 /// A core owns one; a global would be asked at every use whether it has been made already.
 ///
 /// The slots are at most a third full. Not copyable, so that it is read where it lies.
-public struct CommandIndex: ~Copyable, Sendable {
+@usableFromInline package struct CommandIndex: ~Copyable, Sendable {
     private static let slotBits: UInt64 = 10
 
     private let slots: [CommandID?]
@@ -14,7 +14,7 @@ public struct CommandIndex: ~Copyable, Sendable {
     @usableFromInline let profiles: [CommandProfile]
 
     /// The index of all commands.
-    public init() { self.init(hiding: []) }
+    package init() { self.init(hiding: []) }
 
     /// An index in which `find` does not know some commands.
     package init(hiding hidden: Set<CommandID>) {
@@ -45,7 +45,7 @@ public struct CommandIndex: ~Copyable, Sendable {
     }
 
     /// The command of this name in any mix of cases, or nil. Allocates nothing.
-    public func find(_ name: RawSpan) -> CommandID? {
+    @usableFromInline package func find(_ name: RawSpan) -> CommandID? {
         guard let packed = PackedName(name) else { return nil }
         var slot = Int(truncatingIfNeeded: packed.hash >> (64 - Self.slotBits))
         while let id = slots[slot] {
@@ -82,5 +82,5 @@ public struct CommandIndex: ~Copyable, Sendable {
     @inlinable static func uppercased(_ word: UInt64) -> UInt64 { word & 0xDFDF_DFDF_DFDF_DFDF }
 
     /// The profile of a command.
-    @inlinable public func profile(of id: CommandID) -> CommandProfile { profiles[Int(id.rawValue)] }
+    @inlinable package func profile(of id: CommandID) -> CommandProfile { profiles[Int(id.rawValue)] }
 }

@@ -2,53 +2,53 @@ import Wire
 
 /// Everything there is to say about one command or subcommand, declared once in `Families/`.
 /// COMMAND, dispatch, key extraction, access control, metrics and tests all read it.
-public struct CommandSpec: Sendable {
+package struct CommandSpec: Sendable {
     /// The family a command belongs to in documentation.
-    public enum Group: String, Sendable {
+    package enum Group: String, Sendable {
         case string, bitmap, generic, connection, server, cluster, scripting, transactions, pubsub
         case hash, list, set, stream, hyperloglog, geo
         case sortedSet = "sorted-set"
     }
 
     /// Which command this is; a subcommand has its container's id here.
-    public let id: CommandID
+    package let id: CommandID
     /// Which subcommand this is; nil for a command.
-    public let subcommand: SubcommandID?
+    package let subcommand: SubcommandID?
     /// `get`, or `config|get` for a subcommand.
-    public let name: String
+    package let name: String
     /// Number of arguments, the name included; negative where that is the least number.
-    public let arity: Int
+    package let arity: Int
     /// What it may do and when it may run.
-    public let flags: CommandFlags
+    package let flags: CommandFlags
     /// The family.
-    public let group: Group
+    package let group: Group
     /// The first version that had it. Our own commands carry the version of the protocol they extend.
-    public let since: String
+    package let since: String
 
     /// One sentence.
-    public private(set) var summary = ""
+    package private(set) var summary = ""
     /// Its cost; empty where nothing useful can be said.
-    public private(set) var complexity = ""
+    package private(set) var complexity = ""
     /// Where it runs.
-    public private(set) var route: Route = .connection
+    package private(set) var route: Route = .connection
     /// Its access-control categories, those that follow from the flags included.
-    public private(set) var categories: CommandCategories
+    package private(set) var categories: CommandCategories
     /// Where its keys are.
-    public private(set) var keySpecs: [KeySpec] = []
+    package private(set) var keySpecs: [KeySpec] = []
     /// The three numbers that cover the key specs.
-    public private(set) var keyRange = KeyRange.none
+    package private(set) var keyRange = KeyRange.none
     /// Hints for clients that talk to many nodes.
-    public private(set) var tips: [StaticString] = []
+    package private(set) var tips: [StaticString] = []
     /// Its arguments, for COMMAND DOCS.
-    public private(set) var arguments: [ArgumentSpec] = []
+    package private(set) var arguments: [ArgumentSpec] = []
     /// What changed when: (version, sentence).
-    public private(set) var history: [(version: String, change: String)] = []
+    package private(set) var history: [(version: String, change: String)] = []
     /// The version that advised against it, and what to use.
-    public private(set) var deprecation: (since: String, replacement: String)?
+    package private(set) var deprecation: (since: String, replacement: String)?
     /// True for a command that only the server's own tooling should send.
-    public private(set) var isForSystem = false
+    package private(set) var isForSystem = false
     /// What a container contains.
-    public private(set) var subcommands: [CommandSpec] = []
+    package private(set) var subcommands: [CommandSpec] = []
     /// How it appears in the journal.
     let propagation: Propagation
     /// What it does to a shard, unless `Executor` calls it directly.
@@ -95,7 +95,7 @@ public struct CommandSpec: Sendable {
     }
 
     /// Says whether a call with this many arguments is acceptable.
-    public func accepts(argumentCount: Int) -> Bool {
+    package func accepts(argumentCount: Int) -> Bool {
         arity >= 0 ? argumentCount == arity : argumentCount >= -arity
     }
 }

@@ -2,7 +2,7 @@ import Wire
 
 extension CommandTable {
     /// The command of this name in any mix of cases, or nil. Allocates nothing.
-    public static func find(_ name: RawSpan) -> CommandID? {
+    package static func find(_ name: RawSpan) -> CommandID? {
         index.find(name)
     }
 
@@ -10,7 +10,7 @@ extension CommandTable {
     package static func find(namedBy request: Arguments) -> CommandID? { index.find(namedBy: request) }
 
     /// The subcommand of this name in any mix of cases, or nil.
-    public static func findSubcommand(of container: CommandID, _ name: RawSpan) -> SubcommandID? {
+    package static func findSubcommand(of container: CommandID, _ name: RawSpan) -> SubcommandID? {
         guard let packed = PackedName(name) else { return nil }
         return subcommandNames[Int(container.rawValue)].first { $0.name == packed }?.id
     }

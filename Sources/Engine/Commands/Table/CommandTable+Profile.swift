@@ -3,15 +3,15 @@ import Wire
 /// What dispatch needs to know of a command, in one sixteen-byte read.
 ///
 ///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 | propagation 1 | has body 1 |
-public struct CommandProfile: BitwiseCopyable, Sendable {
+@usableFromInline package struct CommandProfile: BitwiseCopyable, Sendable {
     /// What it may do and when it may run.
-    public let flags: CommandFlags
+    @usableFromInline package let flags: CommandFlags
     /// Where its keys are; for a container, where those of its subcommands are.
-    public let keys: KeyRange
+    @usableFromInline package let keys: KeyRange
     /// Number of arguments, the name included; negative where that is the least number.
-    public let arity: Int16
+    @usableFromInline package let arity: Int16
     /// Where it runs.
-    public let route: Route
+    package let route: Route
     let propagation: Propagation
     /// Its spec names its code (`CommandBody`).
     let hasBody: Bool
@@ -31,7 +31,7 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
 
     /// Says whether a call with this many arguments is acceptable.
     @inlinable
-    public func accepts(argumentCount: Int) -> Bool {
+    package func accepts(argumentCount: Int) -> Bool {
         _fastPath(argumentCount == Int(arity)) || arity < 0 && argumentCount &+ Int(arity) >= 0
     }
 
@@ -52,13 +52,13 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     /// Says whether every key has what belongs to it. MSET with an odd one out must not be split over shards: any
     /// one shard answers it with the error.
     @inlinable
-    public func pairsUp(argumentCount: Int) -> Bool {
+    package func pairsUp(argumentCount: Int) -> Bool {
         keys.step < 2 || (argumentCount - Int(keys.first)) % Int(keys.step) == 0
     }
 
     /// The indices of the keys at fixed positions in a call with this many arguments; empty where it names none.
     @inlinable @inline(__always)
-    public func keyIndices(argumentCount: Int) -> KeyIndices {
+    package func keyIndices(argumentCount: Int) -> KeyIndices {
         guard keys.first > 0, Int(keys.first) < argumentCount else {
             return KeyIndices(first: 0, end: 0, step: 1)
         }
@@ -68,7 +68,7 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
 }
 
 /// The argument indices of a call's keys.
-@frozen public struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
+@usableFromInline @frozen package struct KeyIndices: RandomAccessCollection, BitwiseCopyable, Sendable {
     @usableFromInline let first: Int
     @usableFromInline let end: Int
     @usableFromInline let step: Int
@@ -90,16 +90,16 @@ public struct CommandProfile: BitwiseCopyable, Sendable {
     }
 
     /// Position of the first key among the keys.
-    @inlinable public var startIndex: Int { 0 }
+    @inlinable package var startIndex: Int { 0 }
     /// Number of keys.
-    @inlinable public var endIndex: Int { runCount &+ (leading > 0 ? 1 : 0) }
+    @inlinable package var endIndex: Int { runCount &+ (leading > 0 ? 1 : 0) }
     /// The argument index of the key at this position among the keys.
-    @inlinable public subscript(position: Int) -> Int {
+    @inlinable package subscript(position: Int) -> Int {
         leading == 0 ? first &+ position &* step : position == 0 ? leading : first &+ (position &- 1) &* step
     }
 }
 
 extension CommandTable {
     /// The profile of a command.
-    public static func profile(of id: CommandID) -> CommandProfile { index.profile(of: id) }
+    package static func profile(of id: CommandID) -> CommandProfile { index.profile(of: id) }
 }

@@ -1,7 +1,7 @@
 import Wire
 
 /// What a request names.
-public enum Resolution: BitwiseCopyable, Sendable {
+package enum Resolution: BitwiseCopyable, Sendable {
     /// A command without subcommands, or a container (CONFIG) called by itself.
     case command(CommandID)
     /// A subcommand of a container.
@@ -13,7 +13,7 @@ public enum Resolution: BitwiseCopyable, Sendable {
 extension CommandTable {
     /// Finds the command or subcommand of a request and checks its number of arguments. What is wrong, if anything
     /// is, has been answered.
-    public static func resolve(_ arguments: borrowing Arguments, reply: inout ReplyWriter) -> Resolution {
+    package static func resolve(_ arguments: borrowing Arguments, reply: inout ReplyWriter) -> Resolution {
         guard let id = find(arguments[0]) else {
             unknownCommand(arguments, reply: &reply)
             return .refused
@@ -34,7 +34,7 @@ extension CommandTable {
     }
 
     /// The subcommand that a request to a container names, if there is one and the request has the right number of arguments.
-    public static func namedSubcommand(of container: CommandID, _ arguments: borrowing Arguments)
+    package static func namedSubcommand(of container: CommandID, _ arguments: borrowing Arguments)
         -> SubcommandID?
     {
         guard arguments.count > 1, let id = findSubcommand(of: container, arguments[1]),
@@ -58,14 +58,14 @@ extension CommandTable {
     }
 
     /// The error for a call with too few or too many arguments.
-    public static func wrongArgumentCount(_ spec: CommandSpec, reply: inout ReplyWriter) {
+    package static func wrongArgumentCount(_ spec: CommandSpec, reply: inout ReplyWriter) {
         let code = spec.id == .exec ? "EXECABORT Transaction discarded because of:" : "ERR"
         reply.error("\(code) wrong number of arguments for '\(spec.name)' command")
     }
 
     /// The error for a name that is not in the table: it repeats the name and the first arguments, each cut so
     /// that the whole stays short.
-    public static func unknownCommand(_ arguments: borrowing Arguments, reply: inout ReplyWriter) {
+    package static func unknownCommand(_ arguments: borrowing Arguments, reply: inout ReplyWriter) {
         var text = ByteBuffer()
         text.append("ERR unknown command '")
         text.append(arguments[0].cString(atMost: quotedLengthMax))
@@ -82,7 +82,7 @@ extension CommandTable {
     }
 
     /// The error for a subcommand that its container does not know.
-    public static func unknownSubcommand(
+    package static func unknownSubcommand(
         of container: RawSpan, _ name: RawSpan, reply: inout ReplyWriter
     ) {
         var text = ByteBuffer()
@@ -105,7 +105,7 @@ extension CommandTable {
 extension CommandID {
     /// True for a command that is only a name for its subcommands. COMMAND and HOTKEYS also run by themselves.
     @inline(__always)
-    public var isContainer: Bool {
+    package var isContainer: Bool {
         switch self {
         case .client, .cluster, .command, .config, .function, .latency, .memory, .object, .pubsub, .slowlog,
             .acl, .script, .xgroup, .region, .commandlog, .module, .hotkeys, .xinfo:

@@ -4,9 +4,9 @@
 /// - `specs` and `subcommandSpecs`: all there is, for documentation, access control, configuration, tests;
 /// - `profile(of:)`: sixteen bytes a command, for dispatch (CommandTable+Profile);
 /// - `find(_:)`: from a name to its id (CommandTable+Find).
-public enum CommandTable {
+package enum CommandTable {
     /// Every command, indexed by `CommandID.rawValue`.
-    public static let specs: [CommandSpec] = {
+    package static let specs: [CommandSpec] = {
         let families = [
             strings, versions, bitmaps, keys, expiry, databases, connection, client, transactions,
             introspection, server,
@@ -21,7 +21,7 @@ public enum CommandTable {
     }()
 
     /// Every subcommand, indexed by `SubcommandID.rawValue`.
-    public static let subcommandSpecs: [CommandSpec] = {
+    package static let subcommandSpecs: [CommandSpec] = {
         let declared = specs.flatMap(\.subcommands)
         let inOrder = SubcommandID.allCases.compactMap { id in declared.first { $0.subcommand == id } }
         precondition(
@@ -31,8 +31,8 @@ public enum CommandTable {
     }()
 
     /// All about a command.
-    public static func spec(of id: CommandID) -> CommandSpec { specs[Int(id.rawValue)] }
+    package static func spec(of id: CommandID) -> CommandSpec { specs[Int(id.rawValue)] }
 
     /// All about a subcommand.
-    public static func spec(of id: SubcommandID) -> CommandSpec { subcommandSpecs[Int(id.rawValue)] }
+    package static func spec(of id: SubcommandID) -> CommandSpec { subcommandSpecs[Int(id.rawValue)] }
 }

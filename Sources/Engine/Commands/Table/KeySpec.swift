@@ -1,29 +1,29 @@
 /// What a command does with a key it names: the flags of a key spec.
-public struct KeyFlags: OptionSet, Hashable, Sendable {
+@usableFromInline package struct KeyFlags: OptionSet, Hashable, Sendable {
     /// One bit a flag, in print order.
-    public let rawValue: UInt16
+    @usableFromInline package let rawValue: UInt16
 
     /// The set with exactly these bits.
-    public init(rawValue: UInt16) { self.rawValue = rawValue }
+    @usableFromInline package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     /// Reads the value.
-    @inlinable public static var readOnly: KeyFlags { KeyFlags(rawValue: 1 << 0) }
+    @inlinable package static var readOnly: KeyFlags { KeyFlags(rawValue: 1 << 0) }
     /// Reads and changes the value.
-    @inlinable public static var readWrite: KeyFlags { KeyFlags(rawValue: 1 << 1) }
+    @inlinable package static var readWrite: KeyFlags { KeyFlags(rawValue: 1 << 1) }
     /// Replaces the value without reading it.
-    @inlinable public static var overwrite: KeyFlags { KeyFlags(rawValue: 1 << 2) }
+    @inlinable package static var overwrite: KeyFlags { KeyFlags(rawValue: 1 << 2) }
     /// Removes the key.
-    @inlinable public static var remove: KeyFlags { KeyFlags(rawValue: 1 << 3) }
+    @inlinable package static var remove: KeyFlags { KeyFlags(rawValue: 1 << 3) }
     /// The reply tells something of the stored data.
-    @inlinable public static var access: KeyFlags { KeyFlags(rawValue: 1 << 4) }
+    @inlinable package static var access: KeyFlags { KeyFlags(rawValue: 1 << 4) }
     /// What is stored may depend on the arguments.
-    @inlinable public static var update: KeyFlags { KeyFlags(rawValue: 1 << 5) }
+    @inlinable package static var update: KeyFlags { KeyFlags(rawValue: 1 << 5) }
     /// Adds data and changes none that is there.
-    @inlinable public static var insert: KeyFlags { KeyFlags(rawValue: 1 << 6) }
+    @inlinable package static var insert: KeyFlags { KeyFlags(rawValue: 1 << 6) }
     /// Deletes data on purpose.
-    @inlinable public static var delete: KeyFlags { KeyFlags(rawValue: 1 << 7) }
+    @inlinable package static var delete: KeyFlags { KeyFlags(rawValue: 1 << 7) }
     /// The arguments decide which of the flags hold for one call (`CommandSpec.keys(in:)`).
-    @inlinable public static var variable: KeyFlags { KeyFlags(rawValue: 1 << 8) }
+    @inlinable package static var variable: KeyFlags { KeyFlags(rawValue: 1 << 8) }
     /// The spec may miss keys; COMMAND GETKEYS finds all.
     static var incomplete: KeyFlags { KeyFlags(rawValue: 1 << 10) }
 
@@ -41,17 +41,17 @@ public struct KeyFlags: OptionSet, Hashable, Sendable {
 ///
 ///     MSET key value key value          .from(1, step: 2, ...)
 ///     0    1   2     3   4
-public struct KeySpec: Hashable, Sendable {
+package struct KeySpec: Hashable, Sendable {
     /// Index of the first key; the command's name is argument 0.
-    public var first: Int
+    package var first: Int
     /// Index of the last key counted from the first one, or from the end if negative: -1 is the last argument.
-    public var last: Int
+    package var last: Int
     /// Distance between two keys.
-    public var step: Int
+    package var step: Int
     /// What the command does with them.
-    public var flags: KeyFlags
+    package var flags: KeyFlags
     /// A remark for readers of COMMAND INFO.
-    public var notes: String?
+    package var notes: String?
     /// If set, the keys follow this word, which is searched for from index `first`.
     var keyword: String?
     var search = Search.range
@@ -124,13 +124,13 @@ public struct KeySpec: Hashable, Sendable {
 
 /// First key, last key and step: the three numbers of COMMAND INFO that cover all key specs of a command.
 /// All zero for a command without keys; `last` counts from the end when negative.
-public struct KeyRange: Hashable, BitwiseCopyable, Sendable {
+@usableFromInline package struct KeyRange: Hashable, BitwiseCopyable, Sendable {
     /// Index of the first key.
-    public var first: Int16
+    @usableFromInline package var first: Int16
     /// Index of the last key; -1 is the last argument.
-    public var last: Int16
+    @usableFromInline package var last: Int16
     /// Distance between two keys.
-    public var step: Int16
+    @usableFromInline package var step: Int16
 
     static let none = KeyRange(first: 0, last: 0, step: 0)
 

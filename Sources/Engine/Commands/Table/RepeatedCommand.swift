@@ -1,4 +1,4 @@
-package import Wire
+import Wire
 
 /// What a replica, the AOF loader and `coronet check aof` make of a command that a server has propagated.
 package enum RepeatedCommand: Equatable {

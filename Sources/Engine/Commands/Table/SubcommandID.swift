@@ -1,5 +1,5 @@
 /// Every subcommand, container by container. The raw value indexes `CommandTable.subcommandSpecs`.
-public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
+package enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case objectEncoding, objectFreq, objectIdleTime, objectRefCount, objectHelp
     case clientID, clientInfo, clientList, clientSetName, clientGetName, clientSetInfo, clientKill,
         clientPause, clientUnpause, clientReply, clientNoEvict, clientNoTouch, clientGetRedir,
@@ -34,7 +34,7 @@ public enum SubcommandID: UInt16, CaseIterable, BitwiseCopyable, Sendable {
     case memoryCurve, memorySample
 
     /// The command it belongs to.
-    public var container: CommandID {
+    package var container: CommandID {
         switch self {
         case .objectEncoding, .objectFreq, .objectIdleTime, .objectRefCount, .objectHelp:
             .object

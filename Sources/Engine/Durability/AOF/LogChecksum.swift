@@ -1,4 +1,4 @@
-public import Wire
+import Wire
 
 /// A running sum over the bytes of an increment of the append-only file: the CRC-64 of snapshot files, from a beginning of
 /// its own. It finds every change within eight bytes in a row, so each changed byte or word.
@@ -8,13 +8,13 @@ public import Wire
 /// file, whose lines are none of this one.
 ///
 ///     *3 … SET …  *2 … INCR …  #CHECK:0123456789abcdef0000002a CR LF
-public struct LogChecksum: Equatable, Sendable {
+package struct LogChecksum: Equatable, Sendable {
     // Not zero, from where bytes of zero would not change it.
     private var sum = CRC64(value: 0x9E37_79B9_7F4A_7C15)
     private var length = 0
 
     /// The sum of no bytes.
-    public init() {}
+    package init() {}
 
     /// The sum of a file whose pieces have been summed by themselves.
     init(ofPieces total: (length: Int, sum: UInt64)) {
@@ -23,46 +23,46 @@ public struct LogChecksum: Equatable, Sendable {
     }
 
     /// Goes on with more bytes; where a sequence is cut makes no difference.
-    public mutating func add(_ bytes: RawSpan) {
+    package mutating func add(_ bytes: RawSpan) {
         sum.add(bytes)
         length += bytes.byteCount
     }
 
     /// The sum so far.
-    public var value: UInt64 { sum.value }
+    package var value: UInt64 { sum.value }
     /// Where a line with it stands: how many bytes it covers, as far as eight digits can say.
-    public var place: UInt32 { UInt32(truncatingIfNeeded: length) }
+    package var place: UInt32 { UInt32(truncatingIfNeeded: length) }
 }
 
 /// The end of a record in the file that a core writes in a generation.
-public struct LogPlace: Equatable, Sendable {
+package struct LogPlace: Equatable, Sendable {
     /// Which core's file.
-    public let core: Int
+    package let core: Int
     /// Bytes of the file up to there.
-    public let end: Int
+    package let end: Int
 
     /// A place in a file.
-    public init(core: Int, end: Int) { (self.core, self.end) = (core, end) }
+    package init(core: Int, end: Int) { (self.core, self.end) = (core, end) }
 }
 
 /// The lines between the records of an increment: a mark, and numbers in hexadecimal digits.
-public enum LogAnnotation {
+package enum LogAnnotation {
     /// Behind each batch: the sum of everything before it in the file.
-    public static let checkMark: StaticString = "#CHECK:"
+    package static let checkMark: StaticString = "#CHECK:"
     /// Once a second: how many bytes of the file have been synced. What is damaged before is no work of a power cut.
-    public static let syncedMark: StaticString = "#SYNCED:"
+    package static let syncedMark: StaticString = "#SYNCED:"
     /// Before a record that means nothing without one in another core's file of the same generation: the removal of a key that
     /// RENAME has stored there. After a power cut that file may end before it, and then the key stays under its old name.
-    public static let afterMark: StaticString = "#AFTER:"
+    package static let afterMark: StaticString = "#AFTER:"
     /// Bytes of a whole line that says so.
-    public static let afterLength = 41
+    package static let afterLength = 41
     /// Bytes of a whole line with a sum.
-    public static let checkLength = 33
+    package static let checkLength = 33
     /// Bytes of a whole line that says what is synced.
-    public static let syncedLength = 26
+    package static let syncedLength = 26
 
     /// Appends the line that holds a sum.
-    public static func appendCheck(_ sum: LogChecksum, to buffer: inout ByteBuffer) {
+    package static func appendCheck(_ sum: LogChecksum, to buffer: inout ByteBuffer) {
         buffer.append(checkMark)
         append(sum.value, to: &buffer)
         append(UInt64(sum.place), digits: 8, to: &buffer)
@@ -70,12 +70,12 @@ public enum LogAnnotation {
     }
 
     /// Appends the line that says so.
-    public static func appendSynced(_ bytes: Int, to buffer: inout ByteBuffer) {
+    package static func appendSynced(_ bytes: Int, to buffer: inout ByteBuffer) {
         append(syncedMark, UInt64(bytes), to: &buffer)
     }
 
     /// Appends the line that says what the next record presupposes.
-    public static func appendAfter(_ place: LogPlace, to buffer: inout ByteBuffer) {
+    package static func appendAfter(_ place: LogPlace, to buffer: inout ByteBuffer) {
         buffer.append(afterMark)
         append(UInt64(place.core), to: &buffer)
         append(UInt64(place.end), to: &buffer)
@@ -96,7 +96,7 @@ public enum LogAnnotation {
     }
 
     /// The sum that a line of `checkLength` bytes holds, and where it says that it stands; nil if it is another line.
-    public static func check(in line: RawSpan) -> (sum: UInt64, place: UInt32)? {
+    package static func check(in line: RawSpan) -> (sum: UInt64, place: UInt32)? {
         guard line.byteCount == checkLength, isCheck(line), isEnd(line),
             let sum = number(in: line.extracting(7..<23)), let place = number(in: line.extracting(23..<31))
         else { return nil }
@@ -104,14 +104,14 @@ public enum LogAnnotation {
     }
 
     /// How many bytes a line of `syncedLength` bytes says are synced; nil if it is another line.
-    public static func synced(in line: RawSpan) -> Int? {
+    package static func synced(in line: RawSpan) -> Int? {
         guard line.byteCount == syncedLength, line.extracting(0..<8).spells("#synced:"), isEnd(line)
         else { return nil }
         return number(in: line.extracting(8..<24)).flatMap { Int(exactly: $0) }
     }
 
     /// What the next record presupposes, by a line of `afterLength` bytes; nil if it is another line.
-    public static func after(in line: RawSpan) -> LogPlace? {
+    package static func after(in line: RawSpan) -> LogPlace? {
         guard line.byteCount == afterLength, line.extracting(0..<7).spells("#after:"),
             let core = number(in: line.extracting(7..<23)).flatMap({ Int(exactly: $0) }),
             let end = number(in: line.extracting(23..<39)).flatMap({ Int(exactly: $0) })
@@ -120,7 +120,7 @@ public enum LogAnnotation {
     }
 
     /// Whether a line begins as one with a sum does.
-    public static func isCheck(_ line: RawSpan) -> Bool {
+    package static func isCheck(_ line: RawSpan) -> Bool {
         line.byteCount >= 7 && line.extracting(0..<7).spells("#check:")
     }
 

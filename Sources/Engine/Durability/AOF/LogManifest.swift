@@ -12,9 +12,9 @@ import Wire
 ///
 /// A comment in the first line holds the CRC64 of all that follows: without a file that was listed the data would be another.
 /// Where redis-server has written the manifest last, there is none.
-public struct LogManifest: Equatable, Sendable {
+package struct LogManifest: Equatable, Sendable {
     /// What a file is for.
-    public enum Kind: String, Sendable {
+    package enum Kind: String, Sendable {
         /// The data as it was once.
         case base = "b"
         /// What happened since.
@@ -24,22 +24,22 @@ public struct LogManifest: Equatable, Sendable {
     }
 
     /// One line.
-    public struct File: Equatable, Sendable {
+    package struct File: Equatable, Sendable {
         /// The name in the folder of the manifest.
-        public var name: String
+        package var name: String
         /// Counts up with each file of its kind.
-        public var sequence: Int64
+        package var sequence: Int64
         /// What it is for.
-        public var kind: Kind
+        package var kind: Kind
         /// Which core writes it; nil for a base, and for what redis-server wrote.
-        public var core: Int?
+        package var core: Int?
         /// How many cores its generation has; nil where `core` is.
-        public var cores: Int?
+        package var cores: Int?
         /// The run of the machine in which it is written; nil where that is not known.
-        public var boot: String?
+        package var boot: String?
 
         /// One line.
-        public init(
+        package init(
             name: String, sequence: Int64, kind: Kind, core: Int? = nil, cores: Int? = nil,
             boot: String? = nil
         ) {
@@ -53,14 +53,14 @@ public struct LogManifest: Equatable, Sendable {
     }
 
     /// The data as it was once; nil: it began empty.
-    public var base: File?
+    package var base: File?
     /// Replaced files that could not be removed yet.
-    public var history: [File] = []
+    package var history: [File] = []
     /// What happened since, in the order in which it is to be replayed.
-    public var increments: [File] = []
+    package var increments: [File] = []
 
     /// No files.
-    public init() {}
+    package init() {}
 
     /// The longest line that redis-server reads.
     static let lineMax = 1024
@@ -70,7 +70,7 @@ public struct LogManifest: Equatable, Sendable {
     // MARK: Reading
 
     /// Reads a manifest.
-    public init(parsing bytes: [UInt8]) throws(ManifestError) {
+    package init(parsing bytes: [UInt8]) throws(ManifestError) {
         guard !bytes.isEmpty else { throw ManifestError(line: 1, problem: .empty) }
         if bytes.starts(with: Self.sumStart),
             !bytes.starts(with: Self.sumLine(of: bytes.dropFirst(Self.sumLength)))
@@ -145,7 +145,7 @@ public struct LogManifest: Equatable, Sendable {
     // MARK: Writing
 
     /// The manifest's bytes.
-    public var bytes: [UInt8] {
+    package var bytes: [UInt8] {
         let files = [base].compactMap { $0 } + history + increments
         let lines = files.flatMap { Array($0.line.utf8) }
         return Self.sumLine(of: lines[...]) + lines
@@ -164,13 +164,13 @@ public struct LogManifest: Equatable, Sendable {
     // MARK: Questions
 
     /// Every file named, in the order of `bytes`.
-    public var files: [File] { [base].compactMap { $0 } + history + increments }
+    package var files: [File] { [base].compactMap { $0 } + history + increments }
 
     /// The greatest sequence number of an increment; 0 if there is none.
-    public var lastSequence: Int64 { increments.last?.sequence ?? 0 }
+    package var lastSequence: Int64 { increments.last?.sequence ?? 0 }
 
     /// How many generations of increments there are.
-    public var generationCount: Int { increments.count { ($0.core ?? 0) == 0 } }
+    package var generationCount: Int { increments.count { ($0.core ?? 0) == 0 } }
 }
 
 extension LogManifest.File {
@@ -204,9 +204,9 @@ extension LogManifest.File {
 }
 
 /// Why a manifest cannot be read.
-public struct ManifestError: Error, Equatable, Sendable, CustomStringConvertible {
+package struct ManifestError: Error, Equatable, Sendable, CustomStringConvertible {
     /// What is wrong.
-    public enum Problem: String, Sendable {
+    package enum Problem: String, Sendable {
         /// No lines.
         case empty = "it is empty"
         /// A line beyond what redis-server reads, or without its end.
@@ -229,10 +229,10 @@ public struct ManifestError: Error, Equatable, Sendable, CustomStringConvertible
     }
 
     /// From 1.
-    public var line: Int
+    package var line: Int
     /// What is wrong.
-    public var problem: Problem
+    package var problem: Problem
 
     /// In words.
-    public var description: String { "line \(line): \(problem.rawValue)" }
+    package var description: String { "line \(line): \(problem.rawValue)" }
 }

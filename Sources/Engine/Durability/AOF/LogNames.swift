@@ -1,32 +1,32 @@
 /// The names in the log's folder, as redis-server makes them.
-public struct LogNames: Equatable, Sendable {
+package struct LogNames: Equatable, Sendable {
     /// `appendfilename`.
-    public var stem: String
+    package var stem: String
 
     /// Names that begin so.
-    public init(stem: String) { self.stem = stem }
+    package init(stem: String) { self.stem = stem }
 
     /// The list of files.
-    public var manifest: String { stem + ".manifest" }
+    package var manifest: String { stem + ".manifest" }
     /// The list while it is being replaced.
-    public var temporaryManifest: String { "temp-" + manifest }
+    package var temporaryManifest: String { "temp-" + manifest }
 
     /// A base, as a snapshot or as records.
-    public func base(_ sequence: Int64, isSnapshot: Bool) -> String {
+    package func base(_ sequence: Int64, isSnapshot: Bool) -> String {
         "\(stem).\(sequence).base.\(isSnapshot ? "rdb" : "aof")"
     }
 
     /// A base while it is being written.
-    public func temporaryBase(_ sequence: Int64) -> String { "temp-\(stem).\(sequence).base" }
+    package func temporaryBase(_ sequence: Int64) -> String { "temp-\(stem).\(sequence).base" }
 
     /// The file that commits are tried in.
-    public var temporaryProbe: String { "temp-\(stem).probe" }
+    package var temporaryProbe: String { "temp-\(stem).probe" }
 
     /// An increment.
-    public func increment(_ sequence: Int64) -> String { "\(stem).\(sequence).incr.aof" }
+    package func increment(_ sequence: Int64) -> String { "\(stem).\(sequence).incr.aof" }
 
     /// Whether a manifest can name files that begin so: redis-server reads no longer lines, nor does a start.
-    public var fitManifest: Bool {
+    package var fitManifest: Bool {
         let longest = LogManifest.File(
             name: increment(LogManifest.sequenceMax), sequence: LogManifest.sequenceMax, kind: .increment,
             core: 9999, cores: 9999, boot: String(repeating: "0", count: 36))
@@ -34,25 +34,25 @@ public struct LogNames: Equatable, Sendable {
     }
 
     /// Whether a name is one that `base` or `increment` make, of any number.
-    public func isNumbered(_ name: String) -> Bool {
+    package func isNumbered(_ name: String) -> Bool {
         ["incr.aof", "base.rdb", "base.aof"].contains(Self.ending(of: name, numberedBehind: stem))
     }
 
     /// Whether a name is one that a manifest could list: a numbered one, or that of the single file of old, which became a base.
-    public func holdsData(_ name: String) -> Bool { isNumbered(name) || name == stem }
+    package func holdsData(_ name: String) -> Bool { isNumbered(name) || name == stem }
 
     /// Whether a name says that all of the file is a snapshot.
-    public func isSnapshot(_ name: String) -> Bool { isNumbered(name) && name.hasSuffix(".base.rdb") }
+    package func isSnapshot(_ name: String) -> Bool { isNumbered(name) && name.hasSuffix(".base.rdb") }
 
     /// Whether a name is one of a file that never counted: ours, or the increment with which redis-server begins a log. How it
     /// begins is not enough, since the folder may hold another log with a longer name.
-    public func isTemporary(_ name: String) -> Bool {
+    package func isTemporary(_ name: String) -> Bool {
         [temporaryManifest, temporaryProbe, "temp-\(stem).incr"].contains(name)
             || Self.ending(of: name, numberedBehind: "temp-" + stem) == "base"
     }
 
     /// Whether a file in the folder is one of ours that no manifest needs once it is not listed.
-    public func isOwn(_ name: String) -> Bool {
+    package func isOwn(_ name: String) -> Bool {
         isTemporary(name) || (name.hasPrefix(stem + ".") && name != manifest)
     }
 

@@ -9,13 +9,13 @@ import Wire
 ///
 ///     *3 … SET …  #CHECK: …  │ ####⏎ ########⏎ ########⏎ … ⏎│
 ///                            end of the records              end of the block
-public enum LogRoom {
+package enum LogRoom {
     /// Bytes by which a file grows. Smaller blocks take more CPU time in all, and larger ones make a turn long.
-    public static let blockBytes: Int64 = 128 << 10
+    package static let blockBytes: Int64 = 128 << 10
     /// Below so many bytes of room a file grows: more than a turn of small writes appends.
-    public static let reserveBytes: UInt64 = 128 << 10
+    package static let reserveBytes: UInt64 = 128 << 10
     /// What the room is filled with.
-    public static let filler = UInt8(ascii: "#")
+    package static let filler = UInt8(ascii: "#")
 
     /// Bytes of a line, its end included. Lines begin at multiples of that.
     static let lineBytes = 64
@@ -24,18 +24,18 @@ public enum LogRoom {
     private static let lines = (0..<pieceBytes + lineBytes).map { isLineEnd(Int64($0)) ? 0x0A : filler }
 
     /// A piece of room that begins at an offset of the file. Another one like it may follow.
-    public static func piece(at offset: Int64) -> ArraySlice<UInt8> {
+    package static func piece(at offset: Int64) -> ArraySlice<UInt8> {
         let start = Int(offset % Int64(lineBytes))
         return lines[start..<start + pieceBytes]
     }
 
     /// Whether a line of room ends with the byte at an offset: records must not end before it.
-    public static func isLineEnd(_ offset: Int64) -> Bool {
+    package static func isLineEnd(_ offset: Int64) -> Bool {
         offset % Int64(lineBytes) == Int64(lineBytes) - 1
     }
 
     /// Where the room is to end behind so many bytes of records.
-    public static func end(after bytes: Int64) -> Int64 {
+    package static func end(after bytes: Int64) -> Int64 {
         (bytes + Int64(reserveBytes) + blockBytes - 1) / blockBytes * blockBytes
     }
 
@@ -52,7 +52,7 @@ public enum LogRoom {
     }
 
     /// The length of `bytes` without the room at their end. After a power cut parts of it may be zeros.
-    public static func start(in bytes: RawSpan) -> Int {
+    package static func start(in bytes: RawSpan) -> Int {
         var end = bytes.byteCount
         while end > 0, bytes.byte(at: end - 1) == 0 || isRoom(bytes, at: end - 1) { end -= 1 }
         return end

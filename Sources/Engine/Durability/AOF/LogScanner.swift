@@ -1,10 +1,10 @@
-public import Wire
+import Wire
 
 /// Finds the records of an increment, or of a base made of records: one at a time, in any number of pieces, as
 /// `RequestParser` does for clients. Checks the sums on the way.
-public struct LogScanner: ~Copyable, Sendable {
+package struct LogScanner: ~Copyable, Sendable {
     /// What the bytes presented turned out to be.
-    public enum Item: Equatable, Sendable {
+    package enum Item: Equatable, Sendable {
         /// A request of `length` bytes; its ranges, from its first byte, were appended.
         case request(length: Int)
         /// A line of `length` bytes that says something about the records.
@@ -21,17 +21,17 @@ public struct LogScanner: ~Copyable, Sendable {
     private var sum = LogChecksum()
     private let isVerifying: Bool
     /// Whether the file has sums at all; redis-server writes none.
-    public private(set) var hasSums = false
+    package private(set) var hasSums = false
     /// The longest annotation; redis-server reads 1024.
     static let annotationMax = 1024
     private static let limits = RequestParser.Limits(maxBulkLength: Int(UInt32.max) - 1024)
 
     /// At the start of a file.
     /// - Parameter verifying: whether to check the sums; not for a file that has just been inspected.
-    public init(verifying: Bool = true) { isVerifying = verifying }
+    package init(verifying: Bool = true) { isVerifying = verifying }
 
     /// Looks at what starts here.
-    public mutating func next(_ bytes: RawSpan, appendingTo ranges: inout [ArgumentRange]) -> Item {
+    package mutating func next(_ bytes: RawSpan, appendingTo ranges: inout [ArgumentRange]) -> Item {
         guard bytes.byteCount > 0 else { return .incomplete }
         let first = bytes.byte(at: 0)
         if first == UInt8(ascii: "#") { return annotation(bytes) }

@@ -7,11 +7,11 @@ import Wire
 ///
 ///     *3 … SET …  #CHECK: …  │ *2 … select 1  *3 … SET …     half of a batch: nobody has been told of it
 ///     *3 … SET …  #CHECK: …  │ *2 … SELECT 0  *3 … SET …     redis-server's: clients have been told
-public enum LogSelect {
+package enum LogSelect {
     /// The word where sums follow. Every server takes it.
-    public static let summed: StaticString = "select"
+    package static let summed: StaticString = "select"
     /// The word where none do.
-    public static let plain: StaticString = "SELECT"
+    package static let plain: StaticString = "SELECT"
 
     /// Whether sums follow a record with this first word; nil if it selects nothing.
     static func isSummed(_ word: RawSpan) -> Bool? {

@@ -1,5 +1,5 @@
 /// When written bytes are put on the disk.
-public enum SyncPolicy: String, Sendable, CaseIterable {
+package enum SyncPolicy: String, Sendable, CaseIterable {
     /// Before the reply: group commit, one sync for everything that came meanwhile.
     case always
     /// Every second, in the background.
@@ -32,9 +32,9 @@ public enum SyncPolicy: String, Sendable, CaseIterable {
 /// refused while what has been executed already still fits. A write that fails all the same is tried again from the last
 /// whole batch, with writes refused meanwhile. A sync that fails is never tried again on that file: the kernel may have
 /// dropped the pages, and would not say so again.
-public struct LogStream: Sendable {
+package struct LogStream: Sendable {
     /// What the loop has to do now.
-    public enum Step: Equatable, Sendable {
+    package enum Step: Equatable, Sendable {
         /// Nothing until something ends, is appended, or `deadline` comes.
         case rest
         /// Write all that is appended, in this call.
@@ -50,7 +50,7 @@ public struct LogStream: Sendable {
     }
 
     /// What the log can promise at the moment.
-    public enum Condition: Equatable, Sendable {
+    package enum Condition: Equatable, Sendable {
         /// All of it.
         case good
         /// All of it, for what fits into the file as it is: the disk gives it no more room.
@@ -62,25 +62,25 @@ public struct LogStream: Sendable {
     }
 
     /// `appendfsync`.
-    public var policy: SyncPolicy
+    package var policy: SyncPolicy
     /// No syncs while a rewrite is under way (`no-appendfsync-on-rewrite`).
-    public var isSyncSuspended = false
+    package var isSyncSuspended = false
     /// Whether a commit is one O_DSYNC write instead of a write and a sync: what this disk does faster (`CommitProbe`).
-    public var commitsByWrite = false
+    package var commitsByWrite = false
 
     /// False if every write goes through the ring, also that of the room.
     package var writesInPlace = true
 
     /// The end of what has been appended.
-    public private(set) var appended: UInt64 = 0
+    package private(set) var appended: UInt64 = 0
     /// The end of what the kernel has taken.
-    public private(set) var written: UInt64 = 0
+    package private(set) var written: UInt64 = 0
     /// The end of what is on the disk.
-    public private(set) var synced: UInt64 = 0
+    package private(set) var synced: UInt64 = 0
     /// What it can promise.
-    public private(set) var condition = Condition.good
+    package private(set) var condition = Condition.good
     /// Syncs that had to wait for another, or made replies wait: `aof_delayed_fsync`. May be set to zero.
-    public var delayedSyncs: UInt64 = 0
+    package var delayedSyncs: UInt64 = 0
 
     /// Where the file's room ends: as written, as a sync under way covers it, and on the disk.
     private var roomEnd: UInt64 = 0
@@ -115,7 +115,7 @@ public struct LogStream: Sendable {
     static let retryNanos: UInt64 = 200_000_000
 
     /// A stream at its beginning, with room of so many bytes at least ahead of the records.
-    public init(policy: SyncPolicy, reserveBytes: UInt64 = LogRoom.reserveBytes) {
+    package init(policy: SyncPolicy, reserveBytes: UInt64 = LogRoom.reserveBytes) {
         self.policy = policy
         self.reserveBytes = reserveBytes
     }
@@ -123,7 +123,7 @@ public struct LogStream: Sendable {
     // MARK: What to do
 
     /// What to do now. Call it until it says `rest`.
-    public mutating func step(appended end: UInt64, now: UInt64) -> Step {
+    package mutating func step(appended end: UInt64, now: UInt64) -> Step {
         appended = end
         noteLateness(now)
         if case .syncFailed(let errno) = condition, policy == .always { return .giveUp(errno: errno) }
@@ -203,7 +203,7 @@ public struct LogStream: Sendable {
     }
 
     /// When `step` should be asked again even if nothing happens; nil: no matter when.
-    public var deadline: UInt64? {
+    package var deadline: UInt64? {
         guard case .lacksRoom = condition, isIdle else { return recordsDeadline }
         let next = max(roomRetryAt, slowUntil)
         return min(next, recordsDeadline ?? next)
@@ -229,34 +229,34 @@ public struct LogStream: Sendable {
     package mutating func roomWriteEnded() { writingTo = nil }
 
     /// The file goes on with room up to here, filled with nothing yet.
-    public mutating func gotRoom(upTo end: UInt64) {
+    package mutating func gotRoom(upTo end: UInt64) {
         roomEnd = end
         if case .lacksRoom = condition { condition = .good }
     }
 
     /// The disk has no more room to give. What the file has is still written to.
-    public mutating func roomFailed(_ errno: Int32, now: UInt64) {
+    package mutating func roomFailed(_ errno: Int32, now: UInt64) {
         roomRetryAt = now &+ Self.retryNanos
         // A sync that ran beside it may have failed.
         if maySync { condition = .lacksRoom(errno: errno) }
     }
 
     /// The file was cut to its records, or another one begins.
-    public mutating func lostRoom() { (roomEnd, syncingRoomEnd, syncedRoomEnd) = (0, 0, 0) }
+    package mutating func lostRoom() { (roomEnd, syncingRoomEnd, syncedRoomEnd) = (0, 0, 0) }
 
     /// The write in this call has taken everything.
-    public mutating func wroteNow(from began: UInt64, to now: UInt64) {
+    package mutating func wroteNow(from began: UInt64, to now: UInt64) {
         noteDuration(from: began, to: now)
         noteWritten(to: appended, now)
     }
 
     /// What was written in this call, records or room, has taken so long.
-    public mutating func noteDuration(from began: UInt64, to now: UInt64) {
+    package mutating func noteDuration(from began: UInt64, to now: UInt64) {
         if now > began &+ Self.slowNanos { slowUntil = now &+ Self.slowForNanos }
     }
 
     /// The write through the ring has taken everything.
-    public mutating func wrote(now: UInt64) {
+    package mutating func wrote(now: UInt64) {
         guard let end = writingTo else { preconditionFailure("a write ended that never began") }
         writingTo = nil
         if isWritingDurably {
@@ -276,7 +276,7 @@ public struct LogStream: Sendable {
     }
 
     /// A write has failed; the file ends where it did before.
-    public mutating func writeFailed(_ errno: Int32, now: UInt64) {
+    package mutating func writeFailed(_ errno: Int32, now: UInt64) {
         let wasDurable = isWritingDurably
         (writingTo, isWritingDurably) = (nil, false)
         retryAt = now &+ Self.retryNanos
@@ -287,13 +287,13 @@ public struct LogStream: Sendable {
     }
 
     /// The next file is open. One that cannot be opened counts as a write that fails.
-    public mutating func opened() {
+    package mutating func opened() {
         retryAt = nil
         if case .writeFails = condition { condition = .good }
     }
 
     /// Whether what has failed may be tried again.
-    public func mayTry(now: UInt64) -> Bool { now >= retryAt ?? 0 }
+    package func mayTry(now: UInt64) -> Bool { now >= retryAt ?? 0 }
 
     /// What a later attempt may mend: the disk is full, or a limit reached.
     static func isShortage(_ errno: Int32) -> Bool {
@@ -302,7 +302,7 @@ public struct LogStream: Sendable {
     }
 
     /// The sync is over.
-    public mutating func synced(now: UInt64) {
+    package mutating func synced(now: UInt64) {
         guard let end = syncingTo else { preconditionFailure("a sync ended that never began") }
         syncingTo = nil
         synced = max(synced, end)
@@ -312,27 +312,27 @@ public struct LogStream: Sendable {
     }
 
     /// A sync has failed.
-    public mutating func syncFailed(_ errno: Int32) {
+    package mutating func syncFailed(_ errno: Int32) {
         syncingTo = nil
         oldestSyncing = nil
         condition = .syncFailed(errno: errno)
     }
 
     /// Everything up to there is to be synced soon, whatever the policy.
-    public mutating func wantSync(upTo end: UInt64) { wantedSync = max(wantedSync, end) }
+    package mutating func wantSync(upTo end: UInt64) { wantedSync = max(wantedSync, end) }
 
     /// Whether nothing is under way: only then may the file be switched or cut.
-    public var isIdle: Bool { writingTo == nil && syncingTo == nil }
+    package var isIdle: Bool { writingTo == nil && syncingTo == nil }
 
     /// Whether a sync is under way.
-    public var isSyncing: Bool { syncingTo != nil }
+    package var isSyncing: Bool { syncingTo != nil }
 
     /// Everything that was appended is in the kernel's hands, and nothing is under way.
-    public var isDrained: Bool { isIdle && written == appended }
+    package var isDrained: Bool { isIdle && written == appended }
 
     /// A base holds all that is before `start`, where the present file begins: whatever became of the files before it. What the
     /// file has got since is synced soon.
-    public mutating func beginAnew(from start: UInt64, now: UInt64) {
+    package mutating func beginAnew(from start: UInt64, now: UInt64) {
         precondition(isIdle, "files are switched between operations")
         condition = .good
         synced = min(max(synced, start), written)
@@ -344,7 +344,7 @@ public struct LogStream: Sendable {
     // MARK: Replies
 
     /// Replies whose effects end here or before may go.
-    public var acknowledged: UInt64 {
+    package var acknowledged: UInt64 {
         switch policy {
         // Whoever suspends syncs during a rewrite wants the promise of `never` meanwhile, and no replies that wait for its end.
         case .always: isSyncSuspended ? written : synced
@@ -354,7 +354,7 @@ public struct LogStream: Sendable {
     }
 
     /// The errno value because of which writes are refused; 0: they are not.
-    public var refusal: Int32 {
+    package var refusal: Int32 {
         switch condition {
         case .good: 0
         case .lacksRoom(let errno), .writeFails(let errno), .syncFailed(let errno): errno
@@ -362,7 +362,7 @@ public struct LogStream: Sendable {
     }
 
     /// Whether what has been appended can get to the disk at the moment.
-    public var hasFailed: Bool {
+    package var hasFailed: Bool {
         switch condition {
         case .good, .lacksRoom: false
         case .writeFails, .syncFailed: true

@@ -4,7 +4,7 @@
 
 extension CRC64 {
     /// The sum of two pieces, one after the other, from the sums of both and the length of the second in bytes.
-    public static func combine(_ first: UInt64, _ second: UInt64, secondLength: Int) -> UInt64 {
+    package static func combine(_ first: UInt64, _ second: UInt64, secondLength: Int) -> UInt64 {
         precondition(secondLength >= 0, "a piece has no negative length")
         return product(power(ofBytes: UInt64(secondLength)), first) ^ second
     }

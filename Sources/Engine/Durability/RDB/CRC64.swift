@@ -5,25 +5,25 @@ import Wire
 ///
 /// Sums of pieces combine (`combine`), so that several cores can each sum what they write or read, in any order.
 /// The check value, of "123456789", is E9C6D914C4B8D9CA.
-public struct CRC64: Sendable, Equatable {
+package struct CRC64: Sendable, Equatable {
     /// The sum of the bytes so far.
-    public private(set) var value: UInt64
+    package private(set) var value: UInt64
 
     /// The sum of no bytes.
-    public init() { value = 0 }
+    package init() { value = 0 }
 
     /// A sum as it was found somewhere.
-    public init(value: UInt64) { self.value = value }
+    package init(value: UInt64) { self.value = value }
 
     /// The sum of these bytes.
-    public static func of(_ bytes: RawSpan) -> UInt64 {
+    package static func of(_ bytes: RawSpan) -> UInt64 {
         var sum = CRC64()
         sum.add(bytes)
         return sum.value
     }
 
     /// Goes on with more bytes.
-    public mutating func add(_ bytes: RawSpan) {
+    package mutating func add(_ bytes: RawSpan) {
         var offset = fold(bytes)
         let table = CRC64.table.span
         var sum = value

@@ -1,6 +1,6 @@
 import CacheTables
 import Keyspace
-public import Wire
+import Wire
 
 /// What DUMP returns and RESTORE takes: a value as in a snapshot, then the version and a checksum.
 ///
@@ -8,12 +8,12 @@ public import Wire
 ///
 /// An `ItemTag` stands between value and version, as 0xFA and 8 bytes, and behind it a `TagList`, as 0xF9 and its bytes. Redis
 /// ignores what follows the value.
-public enum DumpPayload {
+package enum DumpPayload {
     static let footerLength = 10
     private static var tagListMark: UInt8 { 0xF9 }
 
     /// Appends the payload of a string.
-    public static func append(string: RawSpan, compressing: Bool, to buffer: inout ByteBuffer) {
+    package static func append(string: RawSpan, compressing: Bool, to buffer: inout ByteBuffer) {
         append(string: string, tag: [], compressing: compressing, to: &buffer)
     }
 
@@ -106,14 +106,14 @@ public enum DumpPayload {
     }
 
     /// Bytes that the string takes in a snapshot file, compressed where that is worth it.
-    public static func valueBytes(ofString string: RawSpan) -> Int {
+    package static func valueBytes(ofString string: RawSpan) -> Int {
         var value = ByteBuffer()
         value.appendRDB(string: string, compressing: true)
         return value.count
     }
 
     /// Whether the footer is one: a version that can be read, and the checksum of what stands before it.
-    public static func isWhole(_ payload: RawSpan) -> Bool {
+    package static func isWhole(_ payload: RawSpan) -> Bool {
         payload.byteCount >= footerLength && isRead(version(of: payload)) && hasItsSum(payload)
     }
 
@@ -156,7 +156,7 @@ public enum DumpPayload {
 
     /// Why this program cannot hold the value of a payload, though it is as some server has written it; nil where it can, and where
     /// the payload is damaged.
-    public static func obstacle(in payload: RawSpan) -> RDBError? {
+    package static func obstacle(in payload: RawSpan) -> RDBError? {
         guard payload.byteCount > footerLength else { return nil }
         let (type, version) = (payload.byte(at: 0), version(of: payload))
         let isRead = isRead(version)
@@ -172,7 +172,7 @@ public enum DumpPayload {
 
     /// Appends the string of a payload that `isWhole`. False where the payload holds none: it is damaged, or a value of
     /// a type that is not held.
-    public static func unpack(_ payload: RawSpan, into value: inout ByteBuffer) -> Bool {
+    package static func unpack(_ payload: RawSpan, into value: inout ByteBuffer) -> Bool {
         do throws(RDBError) {
             var cursor = RDBCursor(payload)
             guard try cursor.byte() == RDB.typeString else { return false }

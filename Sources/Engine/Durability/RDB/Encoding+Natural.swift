@@ -1,10 +1,10 @@
-public import Keyspace
-public import Wire
+import Keyspace
+import Wire
 
 extension Encoding {
     /// How a string is kept that was given whole: as a number where it spells one, short, or long.
     @inlinable @inline(__always)
-    public static func natural(for value: RawSpan) -> Encoding {
+    package static func natural(for value: RawSpan) -> Encoding {
         let count = value.byteCount
         if count > 44 { return .raw }
         if count > 0, count <= 20 {

@@ -2,18 +2,18 @@ import CShims
 import Wire
 
 /// The compression of strings in snapshot files, by liblzf.
-public enum LZF {
+package enum LZF {
     /// Strings up to this length may become shorter by a reference; the format cannot shrink shorter ones.
-    public static let lengthMin = 21
+    package static let lengthMin = 21
     /// What is longer is kept as it is: the core that writes it has other things to do within the millisecond.
-    public static let lengthMax = 128 << 10
+    package static let lengthMax = 128 << 10
 
     /// Three bytes become 264 at most.
     static let ratioMax: UInt64 = 88
 
     /// Appends the compressed form of `bytes`; returns its length, or nil where it would save less than five bytes, and
     /// then nothing has been appended.
-    public static func compress(_ bytes: RawSpan, into buffer: inout ByteBuffer) -> Int? {
+    package static func compress(_ bytes: RawSpan, into buffer: inout ByteBuffer) -> Int? {
         let room = bytes.byteCount - 4
         guard room > 0, bytes.byteCount <= Int(UInt32.max) else { return nil }
         let start = buffer.count
@@ -33,7 +33,7 @@ public enum LZF {
 
     /// Has the kernel provide the pages of the library's hash table, 256 KiB of this thread's stack. Else the first string takes
     /// a millisecond, in page faults.
-    public static func warmUp() {
+    package static func warmUp() {
         // Without repetitions, so that they fall all over the table.
         let noise = (0..<4096 as Range<UInt32>).map { UInt8(($0 &* $0 &* 0x9E37_79B1) >> 24) }
         var packed = ByteBuffer()
@@ -42,7 +42,7 @@ public enum LZF {
 
     /// Appends what `bytes` was made from. False where it is no compressed string of `length` bytes; then nothing has
     /// been appended, and no byte outside of either was touched.
-    public static func decompress(_ bytes: RawSpan, length: Int, into buffer: inout ByteBuffer) -> Bool {
+    package static func decompress(_ bytes: RawSpan, length: Int, into buffer: inout ByteBuffer) -> Bool {
         guard length > 0, isPossible(length: length, from: bytes.byteCount) else { return false }
         let start = buffer.count
         buffer.append(0, repeating: length)

@@ -16,18 +16,18 @@ import Wire
 /// Valkey has gone its own way with version 80, whose files begin with "VALKEY" and three digits.
 /// Source: rdb.h and rdb.c of Redis 7.0; for later versions files that Redis 7.2 to 8.8 and Valkey 9.1 have written, and for
 /// versions 15 and 81 their descriptions.
-public enum RDB {
+package enum RDB {
     /// The version that is written unless hash fields have TTLs: the newest that redis-server 7.0 reads.
-    public static let versionWritten = 10
+    package static let versionWritten = 10
     /// The versions of Redis that are read.
-    public static let versionsRead = 1...15
+    package static let versionsRead = 1...15
     /// The version of Valkey that is written, and the first that is read.
-    public static let valkeyVersion = 80
+    package static let valkeyVersion = 80
     static let valkeyVersionsRead = 80...81
     /// The same in words.
     static let versionsInWords = "versions 1 to 15 of Redis and 80 to 81 of Valkey"
     /// The length of the magic word and the version.
-    public static let headerLength = 9
+    package static let headerLength = 9
     /// From this version on there is a checksum.
     static let firstVersionWithChecksum = 5
     /// From this version on modules may say something about keys that are none of theirs.
@@ -36,12 +36,12 @@ public enum RDB {
     static func hasTemplates(_ version: Int) -> Bool { version >= 15 && version < valkeyVersion }
 
     /// The word that a file begins with: whose format it has.
-    public enum Magic: String, CaseIterable, Sendable {
+    package enum Magic: String, CaseIterable, Sendable {
         case redis = "REDIS"
         case valkey = "VALKEY"
 
         /// The one with which these bytes begin.
-        public init?(_ start: [UInt8]) {
+        package init?(_ start: [UInt8]) {
             guard let found = Self.allCases.first(where: { start.starts(with: $0.rawValue.utf8) }) else {
                 return nil
             }
@@ -86,13 +86,13 @@ public enum RDB {
     static let slotName = "slot-info"
 
     /// What a snapshot or a log may hold beside keys.
-    public static let functions = "libraries of functions"
+    package static let functions = "libraries of functions"
 
     /// The first byte of a string value.
-    public static let typeString: UInt8 = 0
+    package static let typeString: UInt8 = 0
 
     /// The last bytes of a file of a version, behind bytes with this sum.
-    public static func end(of version: Int, after sum: CRC64) -> [UInt8] {
+    package static func end(of version: Int, after sum: CRC64) -> [UInt8] {
         let end: [UInt8] = [Opcode.end.rawValue]
         guard version >= firstVersionWithChecksum else { return end }
         var sum = sum
@@ -101,7 +101,7 @@ public enum RDB {
     }
 
     /// What a type's number stands for; nil where no version that is read knows it.
-    public static func typeName(_ type: UInt8) -> String? {
+    package static func typeName(_ type: UInt8) -> String? {
         let names: [String?] = [
             "string", "list", "set", "sorted set", "hash", "sorted set (binary scores)", "module (old)",
             "module", nil, "hash (zipmap)", "list (ziplist)", "set (intset)", "sorted set (ziplist)",

@@ -3,37 +3,37 @@ import Wire
 
 /// Looks through a file to its end, or as far as it can be followed: what it holds, what is wrong, and which parts of it
 /// are whole. Knows the outside of every type, so that it counts what this version cannot hold.
-public struct RDBCheck: ~Copyable {
+package struct RDBCheck: ~Copyable {
     /// What it has found.
-    public struct Report: Sendable {
+    package struct Report: Sendable {
         /// The file's version; 0 if it has none.
-        public var version = 0
+        package var version = 0
         /// Facts about the file.
-        public var facts: [(name: String, value: String)] = []
+        package var facts: [(name: String, value: String)] = []
         /// Keys by database.
-        public var keys: [UInt64: Int] = [:]
+        package var keys: [UInt64: Int] = [:]
         /// Keys by type's number.
-        public var types: [UInt8: Int] = [:]
+        package var types: [UInt8: Int] = [:]
         /// Things beside keys that no node of this version holds: how many, by what they are.
-        public var foreign: [String: Int] = [:]
+        package var foreign: [String: Int] = [:]
         /// Keys that expire.
-        public var expiring = 0
+        package var expiring = 0
         /// Entries that can be followed, but whose keys or values cannot be read: their offsets.
-        public var damagedEntries: [Int] = []
+        package var damagedEntries: [Int] = []
         /// What is wrong with some of the first 20 of them, by their offset.
         package var reasons: [Int: String] = [:]
         /// Entries whose key has been there before: how many, and where the first is. No start accepts one.
-        public var repeatedEntries: (count: Int, first: Int) = (0, 0)
+        package var repeatedEntries: (count: Int, first: Int) = (0, 0)
         /// Why the file cannot be followed further, and where.
-        public var failure: RDBReader.Failure?
+        package var failure: RDBReader.Failure?
         /// Where the snapshot ends, its checksum included, whatever that says; nil if it cannot be followed so far.
-        public var end: Int?
+        package var end: Int?
         /// The whole parts of the file: its header, and items one after the other.
-        public var wholeParts: [Range<Int>] = []
+        package var wholeParts: [Range<Int>] = []
         /// Keys of all databases.
-        public var keyCount: Int { keys.values.reduce(0, +) }
+        package var keyCount: Int { keys.values.reduce(0, +) }
         /// Nothing is wrong.
-        public var isWhole: Bool { failure == nil && damagedEntries.isEmpty && repeatedEntries.count == 0 }
+        package var isWhole: Bool { failure == nil && damagedEntries.isEmpty && repeatedEntries.count == 0 }
     }
 
     private var reader: RDBReader
@@ -47,29 +47,29 @@ public struct RDBCheck: ~Copyable {
     private var seen: Set<UInt64> = []
     private var large = LargeEntryCheck()
     /// What has been found so far.
-    public private(set) var report = Report()
+    package private(set) var report = Report()
     /// There is nothing more to look at.
-    public private(set) var isDone = false
+    package private(set) var isDone = false
 
     /// A check of a file.
     /// - Parameter zerosStart: from where on it holds only zeros, as after a power cut. They would read as a string without a key and
     ///   without content, and end a value that has lost its own end.
-    public init(fileSize: Int, zerosFrom zerosStart: Int? = nil) {
+    package init(fileSize: Int, zerosFrom zerosStart: Int? = nil) {
         self.zerosStart = zerosStart ?? fileSize
         reader = RDBReader(fileSize: fileSize, passesForeign: true)
     }
 
     /// Which bytes to read next.
-    public var wanted: Range<Int> { reader.wanted }
+    package var wanted: Range<Int> { reader.wanted }
 
     /// The bytes of `wanted`, or the first part of them.
-    public mutating func take(_ bytes: RawSpan) {
+    package mutating func take(_ bytes: RawSpan) {
         addSum(through: reader.itemEndOffset)
         reader.take(bytes)
     }
 
     /// Looks at items until it needs the bytes of `wanted`, or is done.
-    public mutating func run() {
+    package mutating func run() {
         do throws(RDBReader.Failure) {
             while !isDone, let unit = try reader.nextUnit() {
                 if report.version == 0 { beginParts() }

@@ -1,8 +1,8 @@
-public import Wire
+import Wire
 
 /// A string in a snapshot as it lies there: a place among the bytes, or a number. Reading the bytes is a second step, so
 /// that whoever only passes by unpacks nothing.
-public enum RDBString: Equatable, Sendable {
+package enum RDBString: Equatable, Sendable {
     /// The bytes themselves.
     case plain(Range<Int>)
     /// The decimal text of a number.
@@ -11,7 +11,7 @@ public enum RDBString: Equatable, Sendable {
     case packed(Range<Int>, length: Int)
 
     /// How long the text is.
-    public var length: Int {
+    package var length: Int {
         switch self {
         case .plain(let range): range.count
         case .number(let number): Decimal.length(Int64(number))
@@ -22,10 +22,10 @@ public enum RDBString: Equatable, Sendable {
 
 /// Reads the parts of a snapshot one after the other from bytes that may end too early. Never reads beyond them, and
 /// allocates nothing but what `text` unpacks.
-public struct RDBCursor: ~Escapable {
+package struct RDBCursor: ~Escapable {
     let bytes: RawSpan
     /// Where the next part begins.
-    public var offset: Int
+    package var offset: Int
     /// An end beyond which lengths are not believed: the rest of the file, or of the payload.
     let limit: Int
     /// What the compressed strings that were passed unpack to.
@@ -33,7 +33,7 @@ public struct RDBCursor: ~Escapable {
 
     /// A cursor at an offset of these bytes, which are the beginning of `limit` bytes.
     @_lifetime(copy bytes)
-    public init(_ bytes: RawSpan, at offset: Int = 0, limit: Int? = nil) {
+    package init(_ bytes: RawSpan, at offset: Int = 0, limit: Int? = nil) {
         self.bytes = bytes
         self.offset = offset
         self.limit = limit ?? bytes.byteCount
@@ -86,7 +86,7 @@ public struct RDBCursor: ~Escapable {
     }
 
     /// A length.
-    public mutating func length() throws(RDBError) -> UInt64 {
+    package mutating func length() throws(RDBError) -> UInt64 {
         let (value, isEncoding) = try lengthOrEncoding()
         if isEncoding { throw .lengthEncoding(0xC0 | UInt8(value)) }
         return value
@@ -100,7 +100,7 @@ public struct RDBCursor: ~Escapable {
     }
 
     /// A string, passed over.
-    public mutating func string() throws(RDBError) -> RDBString {
+    package mutating func string() throws(RDBError) -> RDBString {
         let (value, isEncoding) = try lengthOrEncoding()
         guard isEncoding else { return .plain(try range(value)) }
         switch value {
@@ -154,7 +154,7 @@ public struct RDBCursor: ~Escapable {
     }
 
     /// Appends the text of a string of these bytes. False where it does not unpack; then nothing has been appended.
-    public func append(_ string: RDBString, to buffer: inout ByteBuffer) -> Bool {
+    package func append(_ string: RDBString, to buffer: inout ByteBuffer) -> Bool {
         switch string {
         case .plain(let range): buffer.append(bytes.extracting(range))
         case .number(let number): Decimal.append(Int64(number), to: &buffer)

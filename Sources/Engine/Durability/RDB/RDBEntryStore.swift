@@ -1,4 +1,4 @@
-package import Keyspace
+import Keyspace
 import Wire
 
 /// Decodes the entries of a snapshot and stores them in one shard. Lives on that shard's core.

@@ -1,7 +1,7 @@
 import Keyspace
 
 /// Why bytes are no snapshot, or none that can be read here.
-public enum RDBError: Error, Equatable, Sendable {
+package enum RDBError: Error, Equatable, Sendable {
     /// The bytes end before the item does; it has at least so many bytes.
     case tooShort(needed: Int)
     /// The first bytes are neither REDIS nor VALKEY.
@@ -42,7 +42,7 @@ public enum RDBError: Error, Equatable, Sendable {
     case trailingBytes(Int)
 
     /// In words, without the place.
-    public var sentence: String {
+    package var sentence: String {
         switch self {
         case .tooShort: "the file ends in the middle of an item"
         case .noMagic: "it does not begin with REDIS or VALKEY: this is not an RDB file"
@@ -75,7 +75,7 @@ public enum RDBError: Error, Equatable, Sendable {
     }
 
     /// Who can do something about it.
-    public enum Remedy: Sendable {
+    package enum Remedy: Sendable {
         /// A directive, which the sentence names.
         case configuration
         /// Who may change the file's permissions.
@@ -87,7 +87,7 @@ public enum RDBError: Error, Equatable, Sendable {
     }
 
     /// What helps.
-    public var remedy: Remedy {
+    package var remedy: Remedy {
         switch self {
         case .database(let number) where number < UInt64(DatabaseIndex.countMax): .configuration
         case .noRoom: .configuration
@@ -98,7 +98,7 @@ public enum RDBError: Error, Equatable, Sendable {
     }
 
     /// Whether a check that goes on behind it may find more of the kind.
-    public var isFirstOfMany: Bool {
+    package var isFirstOfMany: Bool {
         switch self {
         case .typeNotHeld, .itemNotHeld: true
         default: false
@@ -110,7 +110,7 @@ public enum RDBError: Error, Equatable, Sendable {
 
 extension RDBReader.Failure {
     /// What helps. A file of which not one item can be read has nothing that a repair could keep.
-    public var remedy: RDBError.Remedy {
+    package var remedy: RDBError.Remedy {
         let isAllLost = offset <= RDB.headerLength && error != .compression
         return isAllLost && error.remedy == .repair ? .none : error.remedy
     }

@@ -1,9 +1,9 @@
 import CacheTables
-public import Keyspace
+import Keyspace
 import Wire
 
 /// What stands next in a snapshot.
-public enum RDBItem: Equatable, Sendable {
+package enum RDBItem: Equatable, Sendable {
     /// A key with its value.
     case entry(RDBEntry)
     /// The entries that follow belong to this database.
@@ -26,21 +26,21 @@ public enum RDBItem: Equatable, Sendable {
 }
 
 /// A key and its value as they lie in a snapshot.
-public struct RDBEntry: Equatable, Sendable {
+package struct RDBEntry: Equatable, Sendable {
     /// Redis's number of the value's type.
-    public var type: UInt8
+    package var type: UInt8
     /// The key.
-    public var key: RDBString
+    package var key: RDBString
     /// Where the value lies, from behind the key to its end.
-    public var value: Range<Int>
+    package var value: Range<Int>
     /// The value of a string.
-    public var string: RDBString?
+    package var string: RDBString?
     /// When it expires.
-    public var expiry: UnixMillis?
+    package var expiry: UnixMillis?
     /// Seconds since it was last used, if the file says so.
-    public var idleSeconds: UInt64?
+    package var idleSeconds: UInt64?
     /// Its access frequency, if the file says so.
-    public var frequency: UInt8?
+    package var frequency: UInt8?
     package var tag: ItemTag = []
     /// Where its `TagList` lies.
     var tagList: Range<Int>?
@@ -60,7 +60,7 @@ extension RDBEntry {
 
 extension RDBCursor {
     /// The version of a file, from its first nine bytes.
-    public mutating func header() throws(RDBError) -> Int {
+    package mutating func header() throws(RDBError) -> Int {
         try require(RDB.headerLength)
         let header = bytes.extracting(offset..<offset + RDB.headerLength).copied()
         if header.starts(with: "VCS".utf8) {
@@ -84,7 +84,7 @@ extension RDBCursor {
     /// - Parameters:
     ///   - version: of the file.
     ///   - passing: whether to pass over values of types that are not held, instead of refusing them.
-    public mutating func item(version: Int, passing: Bool = false) throws(RDBError) -> RDBItem {
+    package mutating func item(version: Int, passing: Bool = false) throws(RDBError) -> RDBItem {
         try item(version: version, HashTemplates(), passing: passing, wholeBytesMax: nil)
     }
 

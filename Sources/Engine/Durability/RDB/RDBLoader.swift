@@ -1,4 +1,4 @@
-package import Keyspace
+import Keyspace
 import Wire
 
 /// The one pass over a snapshot file: computes its checksum, collects what is not a key, and finds each entry's core.

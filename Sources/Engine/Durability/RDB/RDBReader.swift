@@ -4,29 +4,29 @@ import Wire
 ///
 /// It asks for bytes (`wanted`), is given them (`take`), and holds those from the item it stands at to the end of what was
 /// read: a block or two, or as much as the longest value takes. With `nextUnit`, that is the longest element.
-public struct RDBReader: ~Copyable, Sendable {
+package struct RDBReader: ~Copyable, Sendable {
     /// Why it cannot go on, and the offset in the file of the item that is to blame.
-    public struct Failure: Error, Equatable, Sendable {
+    package struct Failure: Error, Equatable, Sendable {
         /// What is wrong.
-        public let error: RDBError
+        package let error: RDBError
         /// Where the item begins.
-        public let offset: Int
+        package let offset: Int
 
         /// A failure at an offset.
-        public init(_ error: RDBError, at offset: Int) {
+        package init(_ error: RDBError, at offset: Int) {
             self.error = error
             self.offset = offset
         }
     }
 
     /// Bytes asked for at a time.
-    public static let blockBytes = 1 << 20
+    package static let blockBytes = 1 << 20
 
     private(set) var fileSize: Int
     /// Whether values of foreign types are passed over instead of refused.
     let passesForeign: Bool
     /// The file's version; 0 before the header has been read.
-    public private(set) var version = 0
+    package private(set) var version = 0
     /// The file from `windowStart` on.
     var window = ByteBuffer()
     private(set) var windowStart = 0
@@ -38,32 +38,32 @@ public struct RDBReader: ~Copyable, Sendable {
     private(set) var templates = HashTemplates()
 
     /// A reader at the beginning of a file.
-    public init(fileSize: Int, passesForeign: Bool = false) {
+    package init(fileSize: Int, passesForeign: Bool = false) {
         self.fileSize = fileSize
         self.passesForeign = passesForeign
     }
 
     /// Where in the file the item begins that was read last.
-    public var itemOffset: Int { windowStart + itemStart }
+    package var itemOffset: Int { windowStart + itemStart }
     /// Where in the file the item ends that was read last.
-    public var itemEndOffset: Int { windowStart + itemEnd }
+    package var itemEndOffset: Int { windowStart + itemEnd }
 
     /// Which bytes to read next: never beyond the file's end, and a whole block unless the file ends.
-    public var wanted: Range<Int> {
+    package var wanted: Range<Int> {
         let start = windowStart + window.count
         let length = max(RDBReader.blockBytes, needed - (window.count - itemEnd))
         return start..<min(fileSize, start + length)
     }
 
     /// The bytes of `wanted`, or the first part of them. What lies before the end of the last item is forgotten.
-    public mutating func take(_ bytes: RawSpan) {
+    package mutating func take(_ bytes: RawSpan) {
         forget()
         window.append(bytes)
     }
 
     /// The same, written by `fill` where they are wanted. It answers how many there were, or a negative number, which is
     /// handed on.
-    public mutating func take(_ fill: (inout MutableRawSpan) -> Int) -> Int {
+    package mutating func take(_ fill: (inout MutableRawSpan) -> Int) -> Int {
         let count = wanted.count
         forget()
         return window.append(upTo: count, fill)
@@ -89,7 +89,7 @@ public struct RDBReader: ~Copyable, Sendable {
     }
 
     /// The item behind the last one; nil where it needs the bytes of `wanted`.
-    public mutating func next() throws(Failure) -> RDBItem? {
+    package mutating func next() throws(Failure) -> RDBItem? {
         guard case .item(let item) = try next(splitting: false) else { return nil }
         return item
     }

@@ -1,9 +1,9 @@
-public import Wire
+import Wire
 
 // The parts of a snapshot, appended to a buffer.
 extension ByteBuffer {
     /// A length in its shortest form.
-    public mutating func appendRDB(length: UInt64) {
+    package mutating func appendRDB(length: UInt64) {
         if length < 1 << 6 {
             append(UInt8(length))
         } else if length < 1 << 14 {
@@ -22,7 +22,7 @@ extension ByteBuffer {
     /// - Parameter compressing: whether longer strings may be compressed (`rdbcompression`).
     /// - Returns: whether it was.
     @discardableResult
-    public mutating func appendRDB(string: RawSpan, compressing: Bool) -> Bool {
+    package mutating func appendRDB(string: RawSpan, compressing: Bool) -> Bool {
         if string.byteCount < LZF.lengthMin {
             appendRDB(short: string)
             return false
@@ -89,7 +89,7 @@ extension ByteBuffer {
     }
 
     /// A fact about the file.
-    public mutating func appendRDB(fact name: String, _ value: String) {
+    package mutating func appendRDB(fact name: String, _ value: String) {
         append(RDB.Opcode.fact.rawValue)
         appendRDB(string: name.utf8.span.raw, compressing: false)
         appendRDB(string: value.utf8.span.raw, compressing: false)

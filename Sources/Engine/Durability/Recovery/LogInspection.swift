@@ -1,9 +1,9 @@
 import Wire
 
 /// Reads one increment from end to end and says what it is: without executing anything, and whatever is in it.
-public struct LogInspection: ~Copyable {
+package struct LogInspection: ~Copyable {
     /// What a file turned out to be.
-    public enum Finding: Equatable, Sendable {
+    package enum Finding: Equatable, Sendable {
         /// Whole records up to `end`; behind it at most room for more (`LogRoom`).
         case whole(end: Int)
         /// Whole records up to `end`; then the beginning of one, or zeros.
@@ -12,10 +12,10 @@ public struct LogInspection: ~Copyable {
         case broken(at: Int, end: Int, reason: String)
 
         /// Whether nothing is wrong.
-        public var isWhole: Bool { if case .whole = self { true } else { false } }
+        package var isWhole: Bool { if case .whole = self { true } else { false } }
 
         /// Where the records end that can be loaded.
-        public var end: Int {
+        package var end: Int {
             switch self {
             case .whole(let end), .torn(let end), .broken(_, let end, _): end
             }
@@ -29,7 +29,7 @@ public struct LogInspection: ~Copyable {
     private let isOurs: Bool
     private var place = 0
     /// The end of the last record that can be read and stands for itself: not inside MULTI.
-    public private(set) var end = 0
+    package private(set) var end = 0
     /// The same, as far as can be known that it is as it was written: where there are sums, one covers it. A file that is cut there
     /// is whole.
     private var certainEnd = 0
@@ -49,20 +49,20 @@ public struct LogInspection: ~Copyable {
     /// Whether the records at hand count only with a sum behind them (`LogSelect`).
     private var needsSum = false
     /// The file begins with the sum of nothing, as a base of records does: it has one sum for all of it, at its end.
-    public private(set) var hasOneSum = false
+    package private(set) var hasOneSum = false
     /// The first record with which no node starts, and why.
-    public private(set) var foreign: (offset: Int, reason: String)?
+    package private(set) var foreign: (offset: Int, reason: String)?
     private let obstacle: (Arguments) -> String?
     /// Whole records so far.
-    public private(set) var records = 0
+    package private(set) var records = 0
     /// Whether the file has checksums.
-    public var hasSums: Bool { scanner.hasSums }
+    package var hasSums: Bool { scanner.hasSums }
 
     /// At the start of a file's records.
     /// - Parameters:
     ///   - isOurs: the manifest says that a node of this kind has begun it. Others may spell their words as they like.
     ///   - obstacle: why no node starts with a record, if none does: for those who want to know before a start does.
-    public init(
+    package init(
         from start: Int = 0, isOurs: Bool = true, obstacle: @escaping (Arguments) -> String? = { _ in nil }
     ) {
         self.obstacle = obstacle
@@ -72,7 +72,7 @@ public struct LogInspection: ~Copyable {
 
     /// Goes through as many records as `bytes` hold whole, which start where the last call stopped; behind a damage through
     /// anything. Returns how many bytes that were.
-    public mutating func take(_ bytes: RawSpan) -> Int {
+    package mutating func take(_ bytes: RawSpan) -> Int {
         var taken = 0
         while damage == nil {
             ranges.removeAll(keepingCapacity: true)
@@ -163,7 +163,7 @@ public struct LogInspection: ~Copyable {
     ///   - rest: what `take` has left of it.
     ///   - isAfterRestart: whether the machine has been started anew since the file was written. Perhaps power was cut: then of
     ///     what was not synced any page may be missing, also one before others that are there, and the file ends at the first.
-    public func conclude(rest: RawSpan, isAfterRestart: Bool = false) -> Finding {
+    package func conclude(rest: RawSpan, isAfterRestart: Bool = false) -> Finding {
         if hasUnixLineEnds, let damage { return broken(damage) }
         let remains = remains ?? self.remains(in: rest)
         let finding = conclude(rest, remains)

@@ -1,7 +1,7 @@
 /// What a start finds of the data, reduced to what decides. See `Recovery.md`, which holds the table.
-public struct RecoveryFindings: Equatable, Sendable {
+package struct RecoveryFindings: Equatable, Sendable {
     /// The log as a whole.
-    public enum Log: String, CaseIterable, Sendable {
+    package enum Log: String, CaseIterable, Sendable {
         /// No folder, or nothing of a log in it.
         case none
         /// One file beside the snapshot, from before logs had a folder.
@@ -17,7 +17,7 @@ public struct RecoveryFindings: Equatable, Sendable {
     }
 
     /// The base that the list names.
-    public enum Base: String, CaseIterable, Sendable {
+    package enum Base: String, CaseIterable, Sendable {
         /// It names none.
         case none
         /// It is there.
@@ -29,7 +29,7 @@ public struct RecoveryFindings: Equatable, Sendable {
     }
 
     /// The increments that the list names.
-    public enum Increments: String, CaseIterable, Sendable {
+    package enum Increments: String, CaseIterable, Sendable {
         /// All are there, and whole (also: there are none).
         case whole
         /// Some end in the middle of a record, at the end of what their core wrote.
@@ -41,7 +41,7 @@ public struct RecoveryFindings: Equatable, Sendable {
     }
 
     /// The snapshot file.
-    public enum Snapshot: String, CaseIterable, Sendable {
+    package enum Snapshot: String, CaseIterable, Sendable {
         /// It is not there.
         case none = "no"
         /// It is there; its own reader judges it.
@@ -51,20 +51,20 @@ public struct RecoveryFindings: Equatable, Sendable {
     }
 
     /// `appendonly`
-    public var wantsLog: Bool
+    package var wantsLog: Bool
     /// `aof-load-truncated`
-    public var loadsTruncated: Bool
+    package var loadsTruncated: Bool
     /// The snapshot file; no matter where a log is loaded.
-    public var snapshot: Snapshot
+    package var snapshot: Snapshot
     /// The log.
-    public var log: Log
+    package var log: Log
     /// Its base; meaningful when it is listed.
-    public var base: Base
+    package var base: Base
     /// Its increments; meaningful when it is listed.
-    public var increments: Increments
+    package var increments: Increments
 
     /// Findings.
-    public init(
+    package init(
         wantsLog: Bool, loadsTruncated: Bool, snapshot: Snapshot, log: Log, base: Base = .none,
         increments: Increments = .whole
     ) {
@@ -78,7 +78,7 @@ public struct RecoveryFindings: Equatable, Sendable {
 }
 
 /// What a start does about it.
-public enum RecoveryOutcome: String, CaseIterable, Sendable {
+package enum RecoveryOutcome: String, CaseIterable, Sendable {
     /// Begin without data.
     case empty = "start empty"
     /// Load the snapshot file.
@@ -97,7 +97,7 @@ public enum RecoveryOutcome: String, CaseIterable, Sendable {
 
 extension RecoveryFindings {
     /// The one outcome of each combination, with the row of the table that says so.
-    public var decision: (row: Character, outcome: RecoveryOutcome) {
+    package var decision: (row: Character, outcome: RecoveryOutcome) {
         guard wantsLog else { return dataDecision(none: ("A", .empty), there: ("B", .snapshot)) }
         switch log {
         case .none: return dataDecision(none: ("C", .empty), there: ("D", .snapshotThenLog))

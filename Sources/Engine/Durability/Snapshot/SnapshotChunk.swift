@@ -1,13 +1,13 @@
 import Keyspace
-public import Wire
+import Wire
 
 /// A piece of a snapshot file that can stand anywhere between header and end: it says itself which database its entries
 /// belong to. Only the chunks of a huge value must follow each other. Owned by one core at a time.
-public final class SnapshotChunk {
+package final class SnapshotChunk {
     /// What is in it.
-    public internal(set) var content: SnapshotContent
+    package internal(set) var content: SnapshotContent
     /// Where in the file it goes; set when its place has been taken.
-    public var offset = 0
+    package var offset = 0
     /// Its memory may be known to the kernel by address while its encoder lives.
     let isFixed: Bool
     /// It holds a large value that came in slices, or a part of one.
@@ -29,7 +29,7 @@ public final class SnapshotChunk {
 
     /// A chunk of these bytes.
     /// - Parameter fillsPages: whether to pad them to whole pages.
-    public convenience init(_ bytes: [UInt8], fillsPages: Bool = false) {
+    package convenience init(_ bytes: [UInt8], fillsPages: Bool = false) {
         self.init(room: bytes.count + SnapshotContent.paddingMax)
         content.bytes.append(bytes)
         content.finish(fillsPages: fillsPages)
@@ -38,13 +38,13 @@ public final class SnapshotChunk {
 
 /// The bytes of a chunk, and what is known of them. One value, since each access to a property of a shared chunk is
 /// checked when it happens, and there would be a dozen an entry.
-public struct SnapshotContent: ~Copyable {
+package struct SnapshotContent: ~Copyable {
     /// The bytes.
-    public internal(set) var bytes: ByteBuffer
+    package internal(set) var bytes: ByteBuffer
     /// Their sum, once it is finished.
-    public private(set) var sum = CRC64()
+    package private(set) var sum = CRC64()
     /// Entries in it.
-    public private(set) var entries = 0
+    package private(set) var entries = 0
     let room: Int
     private var summed = 0
     /// The database of the last entry; none at the beginning.

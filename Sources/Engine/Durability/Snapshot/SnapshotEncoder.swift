@@ -1,5 +1,5 @@
 import CacheTables
-public import Keyspace
+import Keyspace
 import Wire
 
 /// Turns the entries of a shard's snapshot into chunks of a file. Lives on one core.
@@ -14,7 +14,7 @@ import Wire
 /// while the encoder lives. What does not fit there (a long value, more than the walk's share) goes into others.
 ///
 /// A huge value is streamed through them: it fills one chunk after the other, and all but its last one `continues`.
-public final class SnapshotEncoder: SnapshotSink {
+package final class SnapshotEncoder: SnapshotSink {
     private let options: SnapshotOptions
     private var compression = SnapshotCompression()
     private var current: SnapshotChunk?
@@ -30,37 +30,37 @@ public final class SnapshotEncoder: SnapshotSink {
     private var spare: [SnapshotChunk] = []
     private var spareFixed: [SnapshotChunk]
     /// The chunks whose memory stays where it is until the encoder goes. The first of them is filled first.
-    public let fixedChunks: [SnapshotChunk]
+    package let fixedChunks: [SnapshotChunk]
     /// Bytes in chunks that are closed and have not been returned as written.
     private var closedBytes = 0
 
     /// Bytes in chunks that have not been returned as written.
-    public var pendingBytes: Int { closedBytes + (current?.content.bytes.count ?? 0) }
+    package var pendingBytes: Int { closedBytes + (current?.content.bytes.count ?? 0) }
 
     /// Those of them that writes may have caused. A large collection is the walk's own work, which it stops after.
     package var backlogBytes: Int { pendingBytes - slicedBytes }
     private var slicedBytes = 0
 
     /// A chunk is full from here on: large enough that the disk does not mind, small enough to be written soon.
-    public static let chunkBytes = 512 << 10
+    package static let chunkBytes = 512 << 10
     /// Chunks that do not grow, and what one holds: entries of up to 16 KiB never overflow it.
-    public static let fixedCount = 12
+    package static let fixedCount = 12
     static let fixedRoom = chunkBytes + 16 << 10 + SnapshotContent.paddingMax
     /// Above this the walk waits for the disk.
-    public static let walkLimit = (fixedCount - 1) * chunkBytes
+    package static let walkLimit = (fixedCount - 1) * chunkBytes
     /// What an entry takes beyond its key and its value, at the most.
     private static let entryOverheadMax = 224
     /// Chunks that are not fixed which are kept for later: new memory costs the kernel more than a chunk's bytes cost us.
     private static let spareMax = 64
 
     /// The fixed chunks of an encoder to come. They cost the kernel half a millisecond.
-    public static func makeFixedChunks() -> [SnapshotChunk] {
+    package static func makeFixedChunks() -> [SnapshotChunk] {
         (0..<fixedCount).map { _ in SnapshotChunk(room: fixedRoom, isFixed: true) }
     }
 
     /// An encoder without entries.
     /// - Parameter chunks: fixed chunks, new or of another one that is done; empty to make them.
-    public init(_ options: SnapshotOptions, reusing chunks: [SnapshotChunk] = []) {
+    package init(_ options: SnapshotOptions, reusing chunks: [SnapshotChunk] = []) {
         self.options = options
         fixedChunks = chunks.isEmpty ? Self.makeFixedChunks() : chunks
         // Of a snapshot that has failed something may be left.
@@ -69,7 +69,7 @@ public final class SnapshotEncoder: SnapshotSink {
     }
 
     /// Takes one entry of the walk.
-    public func take(_ entry: borrowing SnapshotEntry) {
+    package func take(_ entry: borrowing SnapshotEntry) {
         precondition(streaming == nil, "no entry comes while a huge one is streamed")
         guard entry.kind == .string else { return take(collection: entry) }
         let bytes = entry.key.byteCount + entry.value.byteCount + entry.tags.bytes.count
@@ -106,7 +106,7 @@ public final class SnapshotEncoder: SnapshotSink {
     }
 
     /// The snapshot is complete: what is in the open chunk is ready too.
-    public func finish() {
+    package func finish() {
         closeChunk()
     }
 
@@ -124,25 +124,25 @@ public final class SnapshotEncoder: SnapshotSink {
     }
 
     /// A chunk of other bytes (the header), which counts as pending until `recycle`.
-    public func makeChunk(_ bytes: [UInt8]) -> SnapshotChunk {
+    package func makeChunk(_ bytes: [UInt8]) -> SnapshotChunk {
         let chunk = SnapshotChunk(bytes, fillsPages: options.fillsPages)
         closedBytes += chunk.content.bytes.count
         return chunk
     }
 
     /// Whether there is a chunk to write.
-    public var hasChunk: Bool { !ready.isEmpty }
+    package var hasChunk: Bool { !ready.isEmpty }
 
     /// Whether the next chunk to write ends inside an entry; nil if there is none.
     package var nextChunkContinues: Bool? { ready.first?.continues }
 
     /// The next chunk to write. It counts as pending until `recycle`.
-    public func takeChunk() -> SnapshotChunk? {
+    package func takeChunk() -> SnapshotChunk? {
         ready.isEmpty ? nil : ready.removeFirst()
     }
 
     /// The chunk has been written, or is given up.
-    public func recycle(_ chunk: SnapshotChunk) {
+    package func recycle(_ chunk: SnapshotChunk) {
         closedBytes -= chunk.content.bytes.count
         if chunk.isSliced { slicedBytes -= chunk.content.bytes.count }
         chunk.reset()
@@ -150,7 +150,7 @@ public final class SnapshotEncoder: SnapshotSink {
     }
 
     /// All is written: gives the memory of a chunk back that is not fixed, which takes the kernel some time. False when none is left.
-    public func releaseChunk() -> Bool { spare.popLast() != nil }
+    package func releaseChunk() -> Bool { spare.popLast() != nil }
 
     /// An empty chunk is kept for later, but none that was made for a long value.
     private func putAside(_ chunk: SnapshotChunk) {

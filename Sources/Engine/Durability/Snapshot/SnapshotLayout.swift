@@ -1,13 +1,13 @@
 import Wire
 
 /// A piece of a file and the sum of its bytes.
-public struct SummedPiece: Sendable {
+package struct SummedPiece: Sendable {
     var offset: Int
     var length: Int
     var sum: UInt64
 
     /// A piece that lies at `offset`.
-    public init(offset: Int, length: Int, sum: UInt64) {
+    package init(offset: Int, length: Int, sum: UInt64) {
         self.offset = offset
         self.length = length
         self.sum = sum
@@ -16,17 +16,17 @@ public struct SummedPiece: Sendable {
 
 /// The pieces of a file that several cores have summed, in any order. They are joined as they come: joining the
 /// thousands of a large file at its end would take milliseconds.
-public struct SummedPieces: Sendable {
+package struct SummedPieces: Sendable {
     /// Length and sum of the pieces from the beginning that leave no gap.
     private var joined: (length: Int, sum: UInt64) = (0, 0)
     /// Those behind a gap, by offset.
     private var waiting: [Int: SummedPiece] = [:]
 
     /// No pieces.
-    public init() {}
+    package init() {}
 
     /// One more.
-    public mutating func add(_ piece: SummedPiece) {
+    package mutating func add(_ piece: SummedPiece) {
         guard piece.offset == joined.length else {
             waiting[piece.offset] = piece
             return
@@ -41,19 +41,19 @@ public struct SummedPieces: Sendable {
     }
 
     /// Several more.
-    public mutating func add(_ more: [SummedPiece]) { for piece in more { add(piece) } }
+    package mutating func add(_ more: [SummedPiece]) { for piece in more { add(piece) } }
 
     /// The length and the sum of the file that the pieces make up; nil where they leave a gap.
-    public func total() -> (length: Int, sum: UInt64)? {
+    package func total() -> (length: Int, sum: UInt64)? {
         waiting.isEmpty ? joined : nil
     }
 }
 
 /// What stands around the chunks of a snapshot file: header, chunks in the order in which they took their places, end.
-public enum SnapshotLayout {
+package enum SnapshotLayout {
     /// The last bytes of a file, and where they go.
     /// - Parameter summing: whether the file gets a checksum (`rdbchecksum`).
-    public static func end(after pieces: SummedPieces, summing: Bool) -> (bytes: [UInt8], offset: Int) {
+    package static func end(after pieces: SummedPieces, summing: Bool) -> (bytes: [UInt8], offset: Int) {
         guard let total = pieces.total() else {
             preconditionFailure("the pieces of a snapshot lie side by side")
         }
@@ -64,7 +64,7 @@ public enum SnapshotLayout {
 
     /// What a file begins with.
     /// - Parameter databases: for each that holds keys its number, its keys and how many of them expire.
-    public static func header(
+    package static func header(
         facts: [(name: String, value: String)], databases: [(number: Int, keys: Int, expiring: Int)]
     ) -> [UInt8] {
         header(facts: facts, databases: databases, dialect: .redis, hasFieldTTLs: false)

@@ -61,7 +61,7 @@ extension ByteBuffer {
 extension SnapshotLayout {
     /// What a base of records begins with: a record that changes nothing, and before it the sum of nothing, so that a file that
     /// ends without a sum is known to have lost its end.
-    public static func headerOfRecords(summed: Bool) -> [UInt8] {
+    package static func headerOfRecords(summed: Bool) -> [UInt8] {
         var buffer = ByteBuffer()
         if summed { LogAnnotation.appendCheck(LogChecksum(), to: &buffer) }
         buffer.append(recordSelecting: 0, summed: summed)
@@ -69,7 +69,7 @@ extension SnapshotLayout {
     }
 
     /// What it ends with, and where that goes.
-    public static func endOfRecords(after pieces: SummedPieces, summed: Bool) -> (bytes: [UInt8], offset: Int)
+    package static func endOfRecords(after pieces: SummedPieces, summed: Bool) -> (bytes: [UInt8], offset: Int)
     {
         guard let total = pieces.total() else {
             preconditionFailure("the pieces of a base lie side by side")

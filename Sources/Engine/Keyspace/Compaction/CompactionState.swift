@@ -18,18 +18,18 @@ struct CompactionState {
 }
 
 /// What compaction did, since the shard was made.
-public struct CompactionCounts: Sendable, Equatable {
+package struct CompactionCounts: Sendable, Equatable {
     /// Passes finished.
-    public var passes: UInt64 = 0
+    package var passes: UInt64 = 0
     /// Entries moved.
-    public var keysMoved: UInt64 = 0
+    package var keysMoved: UInt64 = 0
     /// Entries looked at that lay well.
-    public var keysLeft: UInt64 = 0
+    package var keysLeft: UInt64 = 0
     /// Segments of tables moved.
-    public var segmentsMoved: UInt64 = 0
+    package var segmentsMoved: UInt64 = 0
     /// Segments that lay well.
-    public var segmentsLeft: UInt64 = 0
+    package var segmentsLeft: UInt64 = 0
 
     /// Nothing yet.
-    public init() {}
+    package init() {}
 }

@@ -5,7 +5,7 @@ import Memory
 
 extension Shard {
     /// Bytes of waste between the blocks of its pages, in percent of the blocks.
-    public var fragmentationPercent: Int {
+    package var fragmentationPercent: Int {
         let used = usedBytes
         return used == 0 ? 0 : wastedBytes * 100 / used
     }
@@ -14,16 +14,16 @@ extension Shard {
     package var wastedBytes: Int { heldBytes - usedBytes - arena.slackBytes }
 
     /// What compaction has done.
-    public var compactionCounts: CompactionCounts { compaction.counts }
+    package var compactionCounts: CompactionCounts { compaction.counts }
 
     /// Counts from zero again.
-    public mutating func resetCompactionCounts() { compaction.counts = CompactionCounts() }
+    package mutating func resetCompactionCounts() { compaction.counts = CompactionCounts() }
 
     /// Whether a pass is under way.
-    public var isCompacting: Bool { compaction.isRunning }
+    package var isCompacting: Bool { compaction.isRunning }
 
     /// How many of the keys the pass under way has been through, in percent.
-    public var compactionPercent: Int {
+    package var compactionPercent: Int {
         guard compaction.isRunning, compaction.database < databaseCount else { return 100 }
         var done = (databases[compaction.database].table.count * compaction.prefix) >> Table.depthMax
         for index in 0..<compaction.database { done += databases[index].table.count }
@@ -31,7 +31,7 @@ extension Shard {
     }
 
     /// Begins a pass: marks what is to be emptied. False if nothing is worth it.
-    public mutating func beginCompaction() -> Bool {
+    package mutating func beginCompaction() -> Bool {
         if compaction.isRunning { return true }
         var blocks = arena.markSharedLeaving()
         for index in 0..<databaseCount { blocks += arena.markLeaving(heap: databases[index].heap) }
@@ -46,7 +46,7 @@ extension Shard {
 
     /// Goes on with the pass for so many units of work: a slot looked at is one, a block moved 32 and one for each 16
     /// bytes. False when the pass is over.
-    public mutating func compact(units: Int) -> Bool {
+    package mutating func compact(units: Int) -> Bool {
         var left = units
         while left > 0 && compaction.isRunning {
             if compaction.visits.isEmpty { compactBucket(&left) } else { compactLeaf(&left) }
@@ -55,7 +55,7 @@ extension Shard {
     }
 
     /// Ends the pass where it is.
-    public mutating func endCompaction() {
+    package mutating func endCompaction() {
         for index in 0..<databaseCount { arena.unmarkLeaving(heap: databases[index].heap) }
         arena.unmarkSharedLeaving()
         compaction.isRunning = false

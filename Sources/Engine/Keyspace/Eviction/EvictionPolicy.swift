@@ -1,5 +1,5 @@
 /// Which keys may go when memory runs out, and which of them go first. The names are those of `maxmemory-policy`.
-public enum EvictionPolicy: String, CaseIterable, Sendable {
+package enum EvictionPolicy: String, CaseIterable, Sendable {
     /// None: writes are refused instead.
     case noEviction = "noeviction"
     /// The one not used for longest.
@@ -38,7 +38,7 @@ public enum EvictionPolicy: String, CaseIterable, Sendable {
     }
 
     /// Only keys that expire may go.
-    public var isVolatile: Bool {
+    package var isVolatile: Bool {
         switch self {
         case .volatileLRU, .volatileLFU, .volatileRandom, .volatileTTL, .volatileLRM: true
         default: false
@@ -55,25 +55,25 @@ public enum EvictionPolicy: String, CaseIterable, Sendable {
     }
 
     /// Which keys go depends on when or how often they were used.
-    public var choosesByUse: Bool { [.recency, .frequency, .history].contains(measure) }
+    package var choosesByUse: Bool { [.recency, .frequency, .history].contains(measure) }
 
     /// Entries count how often they are used (OBJECT FREQ) instead of when (OBJECT IDLETIME).
-    public var tracksFrequency: Bool { clock == .frequency || clock == .history }
+    package var tracksFrequency: Bool { clock == .frequency || clock == .history }
 }
 
 /// How eviction chooses: the policy and its directives.
-public struct EvictionRules: Sendable, Equatable {
+package struct EvictionRules: Sendable, Equatable {
     /// `maxmemory-policy`.
-    public var policy: EvictionPolicy
+    package var policy: EvictionPolicy
     /// Keys looked at for each key evicted: `maxmemory-samples`. Beyond 64 it makes no difference.
-    public var samples: Int
+    package var samples: Int
     /// How slowly the access counter grows: `lfu-log-factor`.
-    public var logFactor: Int
+    package var logFactor: Int
     /// Minutes after which the access counter loses one: `lfu-decay-time`; 0: never.
-    public var decayMinutes: Int
+    package var decayMinutes: Int
 
     /// Redis's defaults.
-    public init(
+    package init(
         policy: EvictionPolicy = .noEviction, samples: Int = 5, logFactor: Int = 10, decayMinutes: Int = 1
     ) {
         self.policy = policy

@@ -1,16 +1,16 @@
 import Memory
 
 /// A key that eviction has chosen: valid until the next call that changes the shard.
-public struct Victim: Sendable {
+package struct Victim: Sendable {
     /// The entry.
-    public let id: EntryID
+    package let id: EntryID
     /// Where it is.
-    public let database: DatabaseIndex
+    package let database: DatabaseIndex
 }
 
 extension Shard {
     /// Chooses by other rules from now on (CONFIG SET maxmemory-policy).
-    public mutating func setEvictionRules(_ rules: EvictionRules) {
+    package mutating func setEvictionRules(_ rules: EvictionRules) {
         let isNew = rules.policy != eviction.rules.policy
         eviction.adopt(rules)
         if isNew && eviction.clock == .history { eviction.history.resize(keys: keyCount) }
@@ -18,7 +18,7 @@ extension Shard {
 
     /// The key to evict next by the rules in force; nil if there is none that may go. Looks at `maxmemory-samples` keys
     /// of all databases together, and at the best it has seen before.
-    public mutating func chooseVictim(at now: UnixMillis) -> Victim? { chooseVictim(at: now, scoring: 0) }
+    package mutating func chooseVictim(at now: UnixMillis) -> Victim? { chooseVictim(at: now, scoring: 0) }
 
     /// The key to evict next among those with a score of at least `least` (see `score(of:at:)`). If such keys are rare, it gives up after
     /// the samples for `roundsMax` victims.
@@ -70,7 +70,7 @@ extension Shard {
     }
 
     /// Removes the victim. That counts as an eviction, and not as a write.
-    public mutating func evict(_ victim: Victim) {
+    package mutating func evict(_ victim: Victim) {
         precondition(Table.holds(victim.id, arena.addresses), "a victim was evicted after it moved or went")
         #if DEBUG
             showWitness(removalOf: victim.id, in: victim.database.number, deadline: nil)
@@ -83,13 +83,13 @@ extension Shard {
     }
 
     /// Whether the victim is the key that was written last.
-    public func isNewest(_ victim: Victim) -> Bool { victim.id.handle == eviction.newest }
+    package func isNewest(_ victim: Victim) -> Bool { victim.id.handle == eviction.newest }
 
     /// The hash of the victim's key.
-    public func hash(of victim: Victim) -> KeyHash { hash(of: entry(victim.id)) }
+    package func hash(of victim: Victim) -> KeyHash { hash(of: entry(victim.id)) }
 
     /// Keys that the rules in force allow to evict, without those of key groups that are within their reserve.
-    public var evictableCount: Int {
+    package var evictableCount: Int {
         let policy = eviction.rules.policy
         if policy == .noEviction { return 0 }
         return policy.isVolatile

@@ -3,13 +3,13 @@
 /// A multiply-mix: 16 bytes at a time are mixed with the secret and multiplied to 128 bits, whose halves are
 /// folded; two lanes for long keys. Without the secret nobody can choose keys that collide; with it the table is as
 /// good as random. Not a MAC: hashes must not be shown to clients.
-@frozen public struct KeyHasher: Sendable {
+@usableFromInline @frozen package struct KeyHasher: Sendable {
     let secretA: UInt64
     let secretB: UInt64
     let secretC: UInt64
 
     /// A hasher under a seed; the seed should be random for each process.
-    public init(seed: (UInt64, UInt64)) {
+    package init(seed: (UInt64, UInt64)) {
         // A weak seed (zero, say) is spread out first; odd constants are from the fraction of the golden ratio and pi.
         let a = KeyHasher.spread(seed.0 &+ 0x9E37_79B9_7F4A_7C15)
         let b = KeyHasher.spread(seed.1 &+ 0x243F_6A88_85A3_08D3 &+ a)
@@ -19,7 +19,7 @@
     }
 
     /// The hash of a key.
-    @inline(__always) public func hash(_ key: RawSpan) -> KeyHash {
+    @inline(__always) package func hash(_ key: RawSpan) -> KeyHash {
         // Unsafe: only key.byteCount bytes are read; loads overlap instead of running over.
         let count = key.byteCount
         if count <= 16 {

@@ -25,7 +25,7 @@ struct RemovalNotes {
 
 extension Shard {
     /// Whether keys that the shard removes by itself are noted for `takeRemovals`.
-    public var notesRemovals: Bool {
+    package var notesRemovals: Bool {
         get { removals.isKept }
         set {
             removals.isKept = newValue
@@ -34,10 +34,10 @@ extension Shard {
     }
 
     /// Whether there are notes to take.
-    public var hasRemovals: Bool { !removals.notes.isEmpty }
+    package var hasRemovals: Bool { !removals.notes.isEmpty }
 
     /// Hands over the keys noted since the last call, oldest first, and forgets them.
-    public mutating func takeRemovals(_ body: (DatabaseIndex, RawSpan) -> Void) {
+    package mutating func takeRemovals(_ body: (DatabaseIndex, RawSpan) -> Void) {
         takeRemovals(keys: body) { _, _, _ in }
     }
 

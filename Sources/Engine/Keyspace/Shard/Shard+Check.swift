@@ -2,7 +2,7 @@ import Memory
 
 extension Shard {
     /// What is wrong with the shard, in sentences; empty when nothing is. Visits everything: for tests and DEBUG.
-    public func checkInvariants() -> [String] {
+    package func checkInvariants() -> [String] {
         var faults = arena.checkInvariants()
         let addresses = arena.addresses
         var blocks = entriesAside

@@ -3,7 +3,7 @@ import Memory
 extension Shard {
     /// Sets when the entry expires, or with nil that it does not. The entry may move; nil where the arena has no
     /// room, and then nothing has changed.
-    public mutating func setExpiry(of id: EntryID, to expiry: UnixMillis?) -> EntryID? {
+    package mutating func setExpiry(of id: EntryID, to expiry: UnixMillis?) -> EntryID? {
         let old = entry(id)
         let database = owner(of: id)
         preserveKeepingPin(id, in: database)
@@ -38,7 +38,7 @@ extension Shard {
 
     /// Removes entries whose time is over, `atMost` of them; answers how many. A look at a bucket that has none counts as one.
     /// Databases take turns in going first. Then gives a slice of free memory back.
-    public mutating func expire(at now: UnixMillis, atMost entries: Int) -> Int {
+    package mutating func expire(at now: UnixMillis, atMost entries: Int) -> Int {
         latest = now
         var budget = entries
         var removed = 0
@@ -125,10 +125,10 @@ extension Shard {
 
     /// When `expire` next has something to do; nil when nothing expires. It may be early: a key that was removed or given more
     /// time still counts until `expire` has looked.
-    public var nextExpiryDue: UnixMillis? { workDue }
+    package var nextExpiryDue: UnixMillis? { workDue }
 
     /// Whether `expire` has something to do now.
-    public func isDue(at now: UnixMillis) -> Bool {
+    package func isDue(at now: UnixMillis) -> Bool {
         guard let workDue else { return false }
         return workDue <= now
     }
@@ -146,10 +146,10 @@ extension Shard {
     }
 
     /// How many of the database's keys expire.
-    public func expiringCount(in index: DatabaseIndex) -> Int { databases[index].table.expiringCount }
+    package func expiringCount(in index: DatabaseIndex) -> Int { databases[index].table.expiringCount }
 
     /// The mean time left of the database's expiring keys in milliseconds; 0 when there are none.
-    public func averageTTL(in index: DatabaseIndex, at now: UnixMillis) -> Int64 {
+    package func averageTTL(in index: DatabaseIndex, at now: UnixMillis) -> Int64 {
         let database = index.number
         let count = Int128(databases[database].table.expiringCount)
         if count == 0 { return 0 }

@@ -2,11 +2,11 @@ import Memory
 
 extension Shard {
     /// The key's hash under this shard's seed. Computed once for each request and carried along.
-    public func hash(_ key: RawSpan) -> KeyHash { hasher.hash(key) }
+    package func hash(_ key: RawSpan) -> KeyHash { hasher.hash(key) }
 
     /// The entry with this key. One whose time is over, or whose tag was invalidated, is not found, and removed unless the mode
     /// is `peek`.
-    public mutating func find(
+    package mutating func find(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis, _ mode: LookupMode
     ) -> EntryID? {
         lookUp(key, hash, in: index, at: now, mode)
@@ -90,7 +90,7 @@ extension Shard {
     }
 
     /// The entry with this key, also when its time is over and it only has not been removed yet.
-    @inline(__always) public func locate(_ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID?
+    @inline(__always) package func locate(_ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID?
     {
         databases[index].table.find(key, hash, arena.addresses)
     }

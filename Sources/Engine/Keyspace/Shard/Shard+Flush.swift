@@ -3,7 +3,7 @@ import Memory
 extension Shard {
     /// Removes every key of a database at once: its heap is given up by the span, not by the key. The pages go back to
     /// the kernel in the slices that follow (`expire`).
-    public mutating func flush(in index: DatabaseIndex) {
+    package mutating func flush(in index: DatabaseIndex) {
         observeFlush(of: index.number)
         changes &+= UInt64(databases[index].table.count)
         groups.flushCount += 1
@@ -18,7 +18,7 @@ extension Shard {
     }
 
     /// Removes every key of every database, to load them anew: that is no change of the data.
-    public mutating func empty() {
+    package mutating func empty() {
         observeFlush(of: nil)
         servesLocalClient = false
         groups.flushCount += 1
@@ -46,7 +46,7 @@ extension Shard {
     }
 
     /// Exchanges two databases.
-    public mutating func swap(_ a: DatabaseIndex, _ b: DatabaseIndex, at now: UnixMillis) {
+    package mutating func swap(_ a: DatabaseIndex, _ b: DatabaseIndex, at now: UnixMillis) {
         changes &+= 1
         if a == b { return }
         let (first, second) = (a.number, b.number)
@@ -101,7 +101,7 @@ extension Shard {
     package mutating func giveBackSpare() { arena.giveBack(atMost: 8192, keeping: spareBytesMax >> 12) }
 
     /// Keeps at most so many bytes of free memory for reuse, and has at most `ahead` bytes ready that were never used.
-    public mutating func limitSpare(to byteCount: Int, ahead: Int) {
+    package mutating func limitSpare(to byteCount: Int, ahead: Int) {
         spareBytesMax = max(0, byteCount)
         arena.prepare(atMost: ahead)
     }
@@ -112,13 +112,13 @@ extension Shard {
     }
 
     /// Gives back memory that was made ready for a growth that has ended. For once a second.
-    public mutating func giveBackUnused() {
+    package mutating func giveBackUnused() {
         arena.returnEmptySlabs()
         arena.giveBackUnused()
     }
 
     /// Gives free memory back to the kernel at once, all of it (MEMORY PURGE).
-    public mutating func purge() {
+    package mutating func purge() {
         freeLooseBlocks(atMost: .max)
         arena.returnEmptySlabs()
         while arena.giveBack(atMost: 1 << 18) > 0 {}

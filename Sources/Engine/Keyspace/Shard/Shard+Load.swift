@@ -1,7 +1,7 @@
 import Memory
 
 /// What became of an entry that was read from a file.
-public enum LoadOutcome: Sendable {
+package enum LoadOutcome: Sendable {
     /// It is there now.
     case stored
     /// The key was there already; nothing has changed.
@@ -12,7 +12,7 @@ public enum LoadOutcome: Sendable {
 
 extension Shard {
     /// About so many keys are to be loaded into a database.
-    public mutating func prepare(for keys: Int, in index: DatabaseIndex) {
+    package mutating func prepare(for keys: Int, in index: DatabaseIndex) {
         let database = index.number
         databases[database].table.prepare(for: keys, &arena, heap: databases[database].heap)
     }
@@ -22,7 +22,7 @@ extension Shard {
     /// - Parameters:
     ///   - idleSeconds: since it was last used, if that is known.
     ///   - frequency: how often it has been used, if that is known.
-    public mutating func load(
+    package mutating func load(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, value: RawSpan, encoding: Encoding,
         expiry: UnixMillis?, idleSeconds: Int? = nil, frequency: UInt8? = nil, at now: UnixMillis
     ) -> LoadOutcome {
@@ -41,16 +41,16 @@ extension Shard {
 
     /// Sets how long ago the entry was last used, under a policy that goes by that; what is longer than the clock reaches
     /// counts as its longest.
-    public mutating func setIdle(of id: EntryID, seconds: Int, at now: UnixMillis) {
+    package mutating func setIdle(of id: EntryID, seconds: Int, at now: UnixMillis) {
         guard !eviction.rules.policy.tracksFrequency else { return }
         setClock(of: id, AccessClock.seconds(now) &- UInt32(min(max(0, seconds), 0xFF_FFFF)))
     }
 
     /// The access counter of a key that nobody has used yet.
-    public static var frequencyOfNew: UInt8 { UInt8(AccessClock.counterAtStart) }
+    package static var frequencyOfNew: UInt8 { UInt8(AccessClock.counterAtStart) }
 
     /// Sets how often the entry counts as used, under a policy that goes by that.
-    public mutating func setFrequency(of id: EntryID, _ counter: UInt8, at now: UnixMillis) {
+    package mutating func setFrequency(of id: EntryID, _ counter: UInt8, at now: UnixMillis) {
         switch eviction.clock {
         case .seconds, .secondsOfWrite: return
         case .frequency: setClock(of: id, AccessClock.minutes(now) << 8 | UInt32(counter))

@@ -7,7 +7,7 @@ extension Shard {
     /// A large value stays where it lies: its key has room in front of it (`EntryHeader.valueOffset`), and its block can belong to
     /// another database. A small one may need another block. Nil where there is no room for that, or for one more key in the
     /// table; then nothing has changed.
-    public mutating func move(
+    package mutating func move(
         _ id: EntryID, from source: DatabaseIndex, to key: RawSpan, _ hash: KeyHash,
         in target: DatabaseIndex, at now: UnixMillis
     ) -> EntryID? {

@@ -12,14 +12,14 @@ extension Shard {
     /// Not for all entries of a batch at once: a core has room for some twenty lines under way, and drops what is asked beyond
     /// that. GET and SET of 64 B at pipeline 16 took a tenth more CPU time so. Long entries are another matter: their copies keep
     /// the core waiting for lines anyway, and what counts is that the searches for their pages overlap, before the first copy.
-    public var lookahead: Lookahead {
+    package var lookahead: Lookahead {
         // Shorter ones lie mostly in their first two lines.
         let hasLongEntries = arena.usedBytes >= arena.blockCount &* 192
         return hasLongEntries ? Lookahead(entry: 64, value: 8) : Lookahead(entry: 12, value: 0)
     }
 
     /// Asks for the line of the bucket.
-    public func prefetchBucket(_ hash: KeyHash, in index: DatabaseIndex) {
+    package func prefetchBucket(_ hash: KeyHash, in index: DatabaseIndex) {
         databases[index].table.prefetchBucket(hash, arena.addresses)
     }
 
@@ -31,7 +31,7 @@ extension Shard {
     }
 
     /// Asks for the entry's first lines, or for those that inserting the key would need.
-    public func prefetchEntry(_ hash: KeyHash, in index: DatabaseIndex) {
+    package func prefetchEntry(_ hash: KeyHash, in index: DatabaseIndex) {
         if !databases[index].table.prefetchEntry(hash, arena.addresses) { prefetchCounts(hash, index.number) }
     }
 
@@ -42,29 +42,29 @@ extension Shard {
     }
 
     /// Asks for the rest of the entry: the processor sees only in the middle of each copy where it goes.
-    public func prefetchValue(_ hash: KeyHash, in index: DatabaseIndex) {
+    package func prefetchValue(_ hash: KeyHash, in index: DatabaseIndex) {
         databases[index].table.prefetchValue(hash, arena.addresses)
     }
 }
 
 /// How many requests before its own execution a request's memory is asked for. Taken once for a row of requests.
-@frozen public struct Lookahead: Sendable {
+@usableFromInline @frozen package struct Lookahead: Sendable {
     /// Its entry.
-    public let entry: Int
+    @usableFromInline package let entry: Int
     /// Its value; 0: not at all.
-    public let value: Int
+    @usableFromInline package let value: Int
 
     init(entry: Int, value: Int) { (self.entry, self.value) = (entry, value) }
 
     /// Which of `count` requests to ask for the entry of, before the one at `index` is executed.
     @inlinable @inline(__always)
-    public func entry(behind index: Int, of count: Int) -> Int? {
+    package func entry(behind index: Int, of count: Int) -> Int? {
         index &+ entry < count ? index &+ entry : nil
     }
 
     /// The same for the value.
     @inlinable @inline(__always)
-    public func value(behind index: Int, of count: Int) -> Int? {
+    package func value(behind index: Int, of count: Int) -> Int? {
         value > 0 && index &+ value < count ? index &+ value : nil
     }
 }

@@ -2,12 +2,12 @@ import Memory
 
 extension Shard {
     /// How many keys the database holds, those whose time is over but which are not removed yet included.
-    public func count(in index: DatabaseIndex) -> Int { databases[index].table.count }
+    package func count(in index: DatabaseIndex) -> Int { databases[index].table.count }
 
     /// One step of a scan: appends the entries of one home bucket (about eight) and answers the next cursor, 0 when
     /// done. Start with 0. A key that is there from the first call to the last is returned exactly once, whatever
     /// else happens between the calls. Entries whose time is over are returned too: see `isExpired`.
-    public func scan(in index: DatabaseIndex, from cursor: UInt64, into ids: inout [EntryID]) -> UInt64 {
+    package func scan(in index: DatabaseIndex, from cursor: UInt64, into ids: inout [EntryID]) -> UInt64 {
         databases[index].table.scan(from: cursor, into: &ids, hasher, arena.addresses)
     }
 

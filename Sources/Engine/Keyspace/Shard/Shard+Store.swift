@@ -5,7 +5,7 @@ extension Shard {
     ///
     /// A value whose entry keeps its block size is written over the old one. A versioned entry gets a new version. With
     /// `touching` false the access clock of an entry that is there stays as it is.
-    public mutating func store(
+    package mutating func store(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, value: RawSpan, encoding: Encoding,
         expiry change: ExpiryChange, at now: UnixMillis, touching: Bool = true
     ) -> EntryID? {
@@ -232,7 +232,7 @@ extension Shard {
     /// Makes the value so many bytes long: shrinks it, or grows it with zeros. The entry may move. Nil where the
     /// arena has no room, and then nothing has changed. It is for `mutableValue`, or `noteGrowth`, to count that as a change and give
     /// the entry another version.
-    public mutating func resizeValue(of id: EntryID, to length: Int) -> EntryID? {
+    package mutating func resizeValue(of id: EntryID, to length: Int) -> EntryID? {
         precondition(length >= 0 && length <= Int(UInt32.max), "a value is 0 to 2^32 - 1 bytes long")
         guard let id = decompress(id) else { return nil }
         let old = entry(id)
@@ -309,7 +309,7 @@ extension Shard {
     }
 
     /// Removes the entry.
-    public mutating func remove(_ id: EntryID, in index: DatabaseIndex) {
+    package mutating func remove(_ id: EntryID, in index: DatabaseIndex) {
         precondition(Table.holds(id, arena.addresses), "an entry was removed after it moved or was removed")
         discard(id, index.number)
         changes &+= 1

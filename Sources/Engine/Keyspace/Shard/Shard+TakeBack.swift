@@ -10,7 +10,7 @@ import Memory
 // Whoever stores so keeps others from the key, and from flushing or swapping its database, until he has settled it.
 
 /// What a key held before `storeForNow`.
-public struct Replaced: Sendable {
+package struct Replaced: Sendable {
     /// The entry that lies aside; none where the key was not there.
     fileprivate let entry: Handle
     /// The size of its block.
@@ -19,7 +19,7 @@ public struct Replaced: Sendable {
 
 extension Shard {
     /// `store`, without an expiry, until it is settled or taken back.
-    public mutating func storeForNow(
+    package mutating func storeForNow(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, value: RawSpan, encoding: Encoding,
         at now: UnixMillis, touching: Bool = true
     ) -> Replaced? {
@@ -73,7 +73,7 @@ extension Shard {
     }
 
     /// The store stays.
-    public mutating func settle(_ replaced: Replaced) {
+    package mutating func settle(_ replaced: Replaced) {
         guard replaced.entry != .none else { return }
         putAside(replaced, -1)
         freeEntry(replaced.entry)
@@ -86,7 +86,7 @@ extension Shard {
     }
 
     /// The key holds again what it did. Of several stores the last one is taken back first.
-    public mutating func takeBack(
+    package mutating func takeBack(
         _ replaced: Replaced, of key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex
     ) {
         // Evicted since: then so is what was there before.

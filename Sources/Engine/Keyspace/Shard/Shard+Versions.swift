@@ -17,7 +17,7 @@ extension Shard {
     private static var millisOf2020: UInt64 { 1_577_836_800_000 }
 
     /// The entry's version; gives it one if it has none, for which the entry may move. Nil where the arena has no room.
-    public mutating func version(of id: EntryID) -> (EntryID, UInt64)? {
+    package mutating func version(of id: EntryID) -> (EntryID, UInt64)? {
         let old = entry(id)
         if old.header.isVersioned { return (id, old.version & ~Self.chosenMark) }
         guard
@@ -30,7 +30,7 @@ extension Shard {
     }
 
     /// The entry's version, if it was ever asked for.
-    public func currentVersion(of id: EntryID) -> UInt64? {
+    package func currentVersion(of id: EntryID) -> UInt64? {
         let entry = entry(id)
         return entry.header.isVersioned ? entry.version & ~Self.chosenMark : nil
     }

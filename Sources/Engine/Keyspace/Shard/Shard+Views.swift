@@ -5,7 +5,7 @@ import Memory
 extension Shard {
     /// The entry's key.
     @_lifetime(borrow self)
-    public func key(of id: EntryID) -> RawSpan {
+    package func key(of id: EntryID) -> RawSpan {
         // Unsafe: the bytes are the entry's, which stays where it is as long as the shard is borrowed.
         let bytes = unsafe entry(id).keyBytes
         return unsafe _overrideLifetime(RawSpan(_unsafeBytes: bytes), borrowing: self)
@@ -13,7 +13,7 @@ extension Shard {
 
     /// The entry's value. If it is compressed, it is unpacked here, and stays valid until three other values have been.
     @_lifetime(borrow self)
-    public func value(of id: EntryID) -> RawSpan {
+    package func value(of id: EntryID) -> RawSpan {
         // Unsafe: as above.
         let entry = entry(id)
         let header = entry.header
@@ -27,7 +27,7 @@ extension Shard {
 
     /// The entry's value, to be changed in place without changing its length. Counts as a write: the version changes.
     @_lifetime(&self)
-    public mutating func mutableValue(of id: EntryID) -> MutableRawSpan {
+    package mutating func mutableValue(of id: EntryID) -> MutableRawSpan {
         preserve(id)
         return mutableValue(of: id, changing: 0..<0)
     }
@@ -49,19 +49,19 @@ extension Shard {
     }
 
     /// The last change and the next one are one of a command's, and count once (INFO's `rdb_changes_since_last_save`).
-    public mutating func joinChanges() { changes &-= 1 }
+    package mutating func joinChanges() { changes &-= 1 }
 
     /// What type of value the entry holds.
-    public func kind(of id: EntryID) -> ValueKind { entry(id).header.kind }
+    package func kind(of id: EntryID) -> ValueKind { entry(id).header.kind }
 
     /// How the value is kept.
-    public func encoding(of id: EntryID) -> Encoding {
+    package func encoding(of id: EntryID) -> Encoding {
         let entry = entry(id)
         return entry.header.isCompressed ? CompressedValue(entry).encoding : entry.header.encoding
     }
 
     /// Says how the value is kept from now on.
-    public mutating func setEncoding(of id: EntryID, _ encoding: Encoding) {
+    package mutating func setEncoding(of id: EntryID, _ encoding: Encoding) {
         var header = entry(id).header
         if header.isCompressed { return CompressedValue(entry(id)).encoding = encoding }
         // A string that is changed in place is in use, and must not be compressed again at once.
@@ -71,29 +71,29 @@ extension Shard {
 
     /// Whether what is stored from now on may be a number that many keys share in redis-server: there each has one of its own
     /// while eviction asks how it is used. Nothing is shared here, but OBJECT REFCOUNT tells.
-    public var sharesNumbers: Bool {
+    package var sharesNumbers: Bool {
         get { newFlags == 0 }
         set { newFlags = newValue ? 0 : EntryHeader.own }
     }
 
     /// Whether the value would be the key's own there, small number or not.
-    public func isOwn(_ id: EntryID) -> Bool { entry(id).header.isOwn }
+    package func isOwn(_ id: EntryID) -> Bool { entry(id).header.isOwn }
 
     /// The value is the key's own from now on.
-    public mutating func makeOwn(_ id: EntryID) {
+    package mutating func makeOwn(_ id: EntryID) {
         var header = entry(id).header
         header.flags |= EntryHeader.own
         entry(id).header = header
     }
 
     /// When the entry expires, if it does.
-    public func expiry(of id: EntryID) -> UnixMillis? {
+    package func expiry(of id: EntryID) -> UnixMillis? {
         let entry = entry(id)
         return entry.header.isExpiring ? entry.expiry : nil
     }
 
     /// Whether the entry's time is over, or one of its tags has been invalidated.
-    public func isExpired(_ id: EntryID, at now: UnixMillis) -> Bool { isExpired(entry(id), at: now) }
+    package func isExpired(_ id: EntryID, at now: UnixMillis) -> Bool { isExpired(entry(id), at: now) }
 
     @inline(__always) func isExpired(_ entry: Entry, at now: UnixMillis) -> Bool {
         let header = entry.header
@@ -101,7 +101,7 @@ extension Shard {
     }
 
     /// Seconds since the entry was last found (OBJECT IDLETIME), modulo 194 days.
-    public func idleSeconds(of id: EntryID, at now: UnixMillis) -> Int {
+    package func idleSeconds(of id: EntryID, at now: UnixMillis) -> Int {
         Int(AccessClock.idleSeconds(entry(id).header.clock, at: now))
     }
 
@@ -112,7 +112,7 @@ extension Shard {
 
     /// How often the entry has been used (OBJECT FREQ): the logarithmic counter under an LFU policy, hits above that of a
     /// new key under `allkeys-s3fifo`. Meaningless under others.
-    public func frequency(of id: EntryID, at now: UnixMillis) -> Int {
+    package func frequency(of id: EntryID, at now: UnixMillis) -> Int {
         frequency(entry(id).header.clock, at: now)
     }
 
@@ -123,7 +123,7 @@ extension Shard {
     }
 
     /// Bytes the entry takes: its blocks and its share of a bucket (MEMORY USAGE).
-    public func bytes(of id: EntryID) -> Int { bytes(of: entry(id)) }
+    package func bytes(of id: EntryID) -> Int { bytes(of: entry(id)) }
 
     func bytes(of entry: Entry) -> Int {
         bytes(ofBlock: entry.byteCount) + entry.treeBytes

@@ -1,5 +1,5 @@
 /// What a key was when somebody began to watch it.
-public struct WatchedState: Equatable, Sendable {
+package struct WatchedState: Equatable, Sendable {
     /// Its version; of a key that was not there, what `Absences` calls its state.
     let version: UInt64
     /// `Database.exchange` of its database then.
@@ -8,7 +8,7 @@ public struct WatchedState: Equatable, Sendable {
     var expiry: UnixMillis?
 
     /// Whether it will be gone by itself.
-    public func hasExpired(at time: UnixMillis) -> Bool { expiry.map { $0 < time } ?? false }
+    package func hasExpired(at time: UnixMillis) -> Bool { expiry.map { $0 < time } ?? false }
 
     /// Whether it has an expiry time, and `other` has no earlier one.
     package func expires(before other: WatchedState?) -> Bool {
@@ -18,7 +18,7 @@ public struct WatchedState: Equatable, Sendable {
 
 extension Shard {
     /// The state of a key, for `hasChanged`: another one after each write to it, and when it has come or gone.
-    public mutating func watch(
+    package mutating func watch(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis
     ) -> WatchedState {
         guard let found = find(key, hash, in: index, at: now, .peek) else {
@@ -51,7 +51,7 @@ extension Shard {
     }
 
     /// Whether a key's state is not what it was. That ends the watch.
-    public mutating func hasChanged(
+    package mutating func hasChanged(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, since state: WatchedState,
         at now: UnixMillis
     ) -> Bool {
@@ -60,7 +60,7 @@ extension Shard {
     }
 
     /// The same, and the watch goes on.
-    public mutating func differs(
+    package mutating func differs(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, from state: WatchedState, at now: UnixMillis
     ) -> Bool {
         if let found = find(key, hash, in: index, at: now, .peek) {
@@ -77,7 +77,7 @@ extension Shard {
 
     /// A string has got zeros at its end and nothing else, because what was to be written there did not fit. That is a change, and gives
     /// it another version; but those who watch the key need not hear of it.
-    public mutating func noteGrowth(of id: EntryID) {
+    package mutating func noteGrowth(of id: EntryID) {
         changes &+= 1
         guard let old = watchedVersion(of: id) else { return }
         let new = takeVersion()
@@ -87,7 +87,7 @@ extension Shard {
 
     /// An entry has just been made of nothing but zeros: to those who watch the key it is not there yet, until `mutableValue` or somebody
     /// else changes it. The entry may move.
-    public mutating func noteZeros(
+    package mutating func noteZeros(
         of id: EntryID, _ hash: KeyHash, in index: DatabaseIndex
     ) -> EntryID {
         guard !absences.isEmpty,
@@ -109,11 +109,11 @@ extension Shard {
     private func withoutGrowth(_ version: UInt64) -> UInt64 { growths[version] ?? version }
 
     /// Nobody will ask `hasChanged`.
-    public mutating func endWatch(_ hash: KeyHash, in index: DatabaseIndex, since state: WatchedState) {
+    package mutating func endWatch(_ hash: KeyHash, in index: DatabaseIndex, since state: WatchedState) {
         guard Self.keepsWatch(since: state) else { return }
         absences.endWatch(hash, index.number, since: state.version)
     }
 
     /// Whether the shard remembers the watch until it ends: that of a key that was not there.
-    public static func keepsWatch(since state: WatchedState) -> Bool { state.version & Absences.mark != 0 }
+    package static func keepsWatch(since state: WatchedState) -> Bool { state.version & Absences.mark != 0 }
 }

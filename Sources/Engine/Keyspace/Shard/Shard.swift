@@ -7,7 +7,7 @@ import Memory
 ///
 /// The verbs are in files of their own: `Shard+Find`, `+Prefetch`, `+Store`, `+TakeBack`, `+Load`, `+Expiry`, `+Versions`,
 /// `+Watch`, `+Move`, `+Scan`, `+Flush`, `+Views`, `+Check`; those of eviction and of compaction in the folders beside this one.
-@safe public struct Shard: ~Copyable {
+@safe package struct Shard: ~Copyable {
     var arena: Arena
     let hasher: KeyHasher
     /// For the members of collections, whose scan cursors show hashes.
@@ -21,14 +21,14 @@ import Memory
     var loose = LooseBlocks()
     var movedKeys: [MovedKey] = []
     /// How many databases there are.
-    public let databaseCount: Int
+    package let databaseCount: Int
     let databases: Databases
     /// No database from this number on has ever held a key, so expiry and eviction skip them.
     var databasesUsed = 1
     /// By heap: the database that has it, or had it last.
     var databaseOfHeap: [UInt16]
     /// Keys of all databases.
-    public internal(set) var keyCount = 0
+    package internal(set) var keyCount = 0
     /// Those of them that expire.
     var expiringKeyCount = 0
 
@@ -54,13 +54,13 @@ import Memory
     package var pins: [PlacedPin]?
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then
     /// must live until the log says so.
-    public var isReplaying = false {
+    package var isReplaying = false {
         didSet { arena.exceedsLimit = isReplaying }
     }
     /// Header flags of new entries: `own` while values are not shared (`sharesNumbers`), `tagged` during a store with a tag.
     var newFlags: UInt8 = 0
     /// What has expired stays where it lies, though nobody finds it: while clients are paused nothing changes.
-    public var keepsExpired = false
+    package var keepsExpired = false
     /// A deadline that has passed is stored like any other, and deletes nothing.
     package var keepsPastDeadlines = false
     /// The data is a copy: CAS versions are not replicated, so none is given out.
@@ -91,22 +91,22 @@ import Memory
     var workDue: UnixMillis?
 
     /// Logical writes so far: stores, removals, expiry changes, keys flushed.
-    public internal(set) var changes: UInt64 = 0
+    package internal(set) var changes: UInt64 = 0
     /// Reads that found their key.
-    public internal(set) var hits: UInt64 = 0
+    package internal(set) var hits: UInt64 = 0
     /// Reads that did not.
-    public internal(set) var misses: UInt64 = 0
+    package internal(set) var misses: UInt64 = 0
     /// Keys whose time was over and that were removed.
-    public internal(set) var expired: UInt64 = 0
+    package internal(set) var expired: UInt64 = 0
     /// Keys that eviction removed.
-    public internal(set) var evicted: UInt64 = 0
+    package internal(set) var evicted: UInt64 = 0
     /// Hash fields whose time was over and that were removed.
     package internal(set) var expiredFields: UInt64 = 0
     package var itemCounts = ItemCounts()
     var cachedCounts = CachedCounts()
 
     /// An empty shard; nil where the kernel refuses the address space.
-    public init?(_ configuration: ShardConfiguration) {
+    package init?(_ configuration: ShardConfiguration) {
         let count = configuration.databaseCount
         precondition(count >= 1 && count <= DatabaseIndex.countMax, "a shard has 1 to 16384 databases")
         guard
@@ -136,24 +136,24 @@ import Memory
     /// Bytes of all blocks: entries, segments, directories; and what is remembered of evicted keys. What
     /// maxmemory is compared with. What is flushed counts no more, although a snapshot may need it for a while: else nobody
     /// could write after FLUSHALL until it is done.
-    public var usedBytes: Int {
+    package var usedBytes: Int {
         arena.usedBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside - loose.bytes
     }
     /// At most so much memory stands behind the arena and what is remembered of evicted keys.
-    public var committedBytes: Int {
+    package var committedBytes: Int {
         arena.committedBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside - loose.bytes
     }
     /// Bytes that the shard may hold. What is loaded, or moves within it, may go beyond them.
-    public var limitBytes: Int { arena.limitBytes }
+    package var limitBytes: Int { arena.limitBytes }
     /// Bytes of them that hold nothing; below zero where something went beyond them.
-    public var roomBytes: Int { arena.roomBytes }
+    package var roomBytes: Int { arena.roomBytes }
     /// Bytes of pages that hold blocks, the waste between blocks included.
-    public var heldBytes: Int {
+    package var heldBytes: Int {
         arena.heldBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside - loose.bytes
     }
 
     /// Bytes of them that were never used: certain room, in one piece. There may be more where keys were removed.
-    public var untouchedBytes: Int { arena.untouchedBytes }
+    package var untouchedBytes: Int { arena.untouchedBytes }
     /// What the arena keeps about its blocks, beside them.
-    public var bookkeepingBytes: Int { arena.bookkeepingBytes }
+    package var bookkeepingBytes: Int { arena.bookkeepingBytes }
 }

@@ -2,25 +2,25 @@ import CacheTables
 import Memory
 
 /// An entry as a snapshot sees it: lent for the duration of a call.
-public struct SnapshotEntry: ~Escapable {
+package struct SnapshotEntry: ~Escapable {
     /// The key.
-    public let key: RawSpan
+    package let key: RawSpan
     /// The value.
-    public let value: RawSpan
+    package let value: RawSpan
     /// What type of value it is.
-    public let kind: ValueKind
+    package let kind: ValueKind
     /// How it is kept.
-    public let encoding: Encoding
+    package let encoding: Encoding
     /// When it expires.
-    public let expiry: UnixMillis?
+    package let expiry: UnixMillis?
     /// Seconds since it was last used.
-    public let idleSeconds: Int
+    package let idleSeconds: Int
     /// How often it has been used; meaningful under a policy that goes by that only.
-    public let frequency: Int
+    package let frequency: Int
     /// A write waits until it has been taken.
-    public let isHurried: Bool
+    package let isHurried: Bool
     /// The number its database had when the snapshot began.
-    public let database: Int
+    package let database: Int
     package private(set) var tag: ItemTag
     package private(set) var tags = TagList()
     /// The elements, unless it is a string; `value` means nothing then.
@@ -60,7 +60,7 @@ public struct SnapshotEntry: ~Escapable {
 /// in no particular order. Called in the middle of writes: it must take the entry, and must not call the shard.
 ///
 /// One walk, two users: a snapshot file, and the base of a rewritten log.
-public protocol SnapshotSink: AnyObject {
+package protocol SnapshotSink: AnyObject {
     /// Takes one entry.
     func take(_ entry: borrowing SnapshotEntry)
 }

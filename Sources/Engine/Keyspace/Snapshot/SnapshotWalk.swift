@@ -66,16 +66,16 @@ struct SnapshotState {
 
 extension Shard {
     /// Bytes that were flushed and only the snapshot under way still needs. `usedBytes` and its like are without them.
-    public var bytesAside: Int { snapshot.bytesAside }
+    package var bytesAside: Int { snapshot.bytesAside }
 
     /// Whether a snapshot is under way.
-    public var isInSnapshot: Bool { snapshot.number != 0 }
+    package var isInSnapshot: Bool { snapshot.number != 0 }
 
     /// Entries that the snapshot under way has handed out.
-    public var snapshotEntries: Int { snapshot.entries }
+    package var snapshotEntries: Int { snapshot.entries }
 
     /// Begins a snapshot of this instant. There must be none under way.
-    public mutating func beginSnapshot(into sink: any SnapshotSink) {
+    package mutating func beginSnapshot(into sink: any SnapshotSink) {
         precondition(!isInSnapshot, "a shard takes one snapshot at a time")
         snapshot.begun += 1
         snapshot.number = snapshot.begun
@@ -90,7 +90,7 @@ extension Shard {
     }
 
     /// Walks on for the work of about so many entries. False when the snapshot is complete, and then over.
-    public mutating func continueSnapshot(atMost entries: Int) -> Bool {
+    package mutating func continueSnapshot(atMost entries: Int) -> Bool {
         guard isInSnapshot else { return false }
         if snapshot.hasFrozenEntries {
             continueFrozenEntry(atMost: min(entries, 1 << 32) * Self.elementsPerEntry)
@@ -115,7 +115,7 @@ extension Shard {
     }
 
     /// Gives the snapshot under way up, if there is one.
-    public mutating func endSnapshot() {
+    package mutating func endSnapshot() {
         dropFrozenEntries()
         while !snapshot.aside.isEmpty { dropAside(at: 0) }
         snapshot.sink = nil

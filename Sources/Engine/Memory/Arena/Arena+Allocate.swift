@@ -1,12 +1,12 @@
 extension Arena {
     /// The size of the block that a request gets in this arena.
-    @inlinable @inline(__always) public func blockBytes(for byteCount: Int) -> Int {
+    @inlinable @inline(__always) package func blockBytes(for byteCount: Int) -> Int {
         let granule = 1 &<< granuleShift
         return BlockSize.rounding((byteCount &+ granule &- 1) & ~(granule &- 1))
     }
 
     /// A block of at least `byteCount` bytes, its contents undefined; nil where the arena is full.
-    public mutating func allocate(_ byteCount: Int, heap: Int = 0) -> Handle? {
+    package mutating func allocate(_ byteCount: Int, heap: Int = 0) -> Handle? {
         precondition(byteCount >= 0 && heap < heapCount, "an allocation needs a size and a heap that exists")
         let size = blockBytes(for: byteCount)
         if size > BlockSize.slabMax { return allocateRun(size, heap: heap) }

@@ -1,6 +1,6 @@
 extension Arena {
     /// What is wrong with the arena, in sentences; empty when nothing is. Visits every span and every free block.
-    public func checkInvariants() -> [String] {
+    package func checkInvariants() -> [String] {
         var faults: [String] = []
         var (held, dirty, used, blocks) = (0, 0, 0, 0)
         var page: UInt32 = 1

@@ -3,10 +3,10 @@
 
 extension Arena {
     /// Bytes of slabs and runs, whole. What is more than `usedBytes` is waste between blocks, which moving could win back.
-    public var heldBytes: Int { heldPages << Arena.pageShift }
+    package var heldBytes: Int { heldPages << Arena.pageShift }
 
     /// Whether the block lies in a slab that is to be emptied.
-    @inline(__always) public func isLeaving(_ handle: Handle) -> Bool {
+    @inline(__always) package func isLeaving(_ handle: Handle) -> Bool {
         let page = handle.rawValue &>> pageGranuleShift
         precondition(page < frontier, "asking about a handle beyond the arena's frontier")
         return unsafe spans[Int(pageMap[Int(page)])].isLeaving
@@ -14,7 +14,7 @@ extension Arena {
 
     /// Marks as leaving those slabs of a heap whose blocks fit into the others of their class. Answers how many blocks
     /// have to move. Looks at 4096 slabs of each class at most: the next plan begins behind them.
-    public mutating func markLeaving(heap: Int) -> Int {
+    package mutating func markLeaving(heap: Int) -> Int {
         precondition(heap < heapCount, "compacting a heap that does not exist")
         guard unsafe lists[layout.hasHadSlabs(heap)] != 0 else { return 0 }
         var blocks = 0
@@ -35,7 +35,7 @@ extension Arena {
     }
 
     /// Takes the marks off the slabs that are not empty yet.
-    public mutating func unmarkLeaving(heap: Int) {
+    package mutating func unmarkLeaving(heap: Int) {
         let leaving = layout.leaving(heap)
         while true {
             let index = unsafe lists[leaving]

@@ -4,7 +4,7 @@
 extension Arena {
     /// Gives back the pages of slabs that nothing is in. Looks at the first slab with room of each heap and size. Answers how many went.
     @discardableResult
-    public mutating func returnEmptySlabs() -> Int {
+    package mutating func returnEmptySlabs() -> Int {
         var count = 0
         for heap in 0..<heapCount { count += returnEmptySlabs(of: heap) }
         return count

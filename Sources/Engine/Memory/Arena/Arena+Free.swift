@@ -1,6 +1,6 @@
 extension Arena {
     /// Gives a block back. It must be allocated: a handle that names no block traps where that can be seen.
-    public mutating func free(_ handle: Handle) {
+    package mutating func free(_ handle: Handle) {
         let page = handle.rawValue &>> pageGranuleShift
         precondition(page < frontier, "freeing a handle beyond the arena's frontier")
         let index = unsafe pageMap[Int(page)]
@@ -62,7 +62,7 @@ extension Arena {
     }
 
     /// The heap a block was allocated from.
-    public func heap(of handle: Handle) -> Int {
+    package func heap(of handle: Handle) -> Int {
         let page = handle.rawValue &>> pageGranuleShift
         precondition(page < frontier, "asking for the heap of a handle beyond the arena's frontier")
         let heap = unsafe Int(spans[Int(pageMap[Int(page)])].heap)
@@ -70,7 +70,7 @@ extension Arena {
     }
 
     /// Lets a block beyond `BlockSize.slabMax` belong to another heap. Smaller ones share their pages with others of theirs.
-    public mutating func give(_ handle: Handle, toHeap heap: Int) {
+    package mutating func give(_ handle: Handle, toHeap heap: Int) {
         precondition(heap < heapCount, "giving a block to a heap that does not exist")
         let page = handle.rawValue &>> pageGranuleShift
         precondition(page < frontier, "giving away a handle beyond the arena's frontier")
@@ -83,7 +83,7 @@ extension Arena {
     }
 
     /// Gives up every block of a heap at once, in time by the span.
-    public mutating func reset(heap: Int) {
+    package mutating func reset(heap: Int) {
         precondition(heap < sharedHeap, "resetting a heap that does not exist")
         freeSharedBlocks(of: heap)
         for list in listsOfSpans(heap) {
@@ -100,7 +100,7 @@ extension Arena {
     }
 
     /// The sizes of a heap's blocks, in bytes; in time by the span.
-    public func usedBytes(ofHeap heap: Int) -> Int {
+    package func usedBytes(ofHeap heap: Int) -> Int {
         precondition(heap < heapCount, "asking for a heap that does not exist")
         var sum = sharedBytes(of: heap)
         for list in listsOfSpans(heap) {

@@ -138,7 +138,7 @@ extension Arena {
     /// Returns free pages to the kernel, the longest runs first, `pageMax` pages at most and a huge page's worth
     /// at a time (a smaller piece would break one up); answers how many may remain. `keeping` pages stay for reuse.
     @discardableResult
-    public mutating func giveBack(atMost pageMax: Int, keeping: Int = 0) -> Int {
+    package mutating func giveBack(atMost pageMax: Int, keeping: Int = 0) -> Int {
         var left = pageMax
         var bin = Arena.binCount - 1
         while bin > 0 && left > 0 && dirtyPages > keeping {
@@ -171,10 +171,10 @@ extension Arena {
     package var preparedBytesMax: Int { feeder.leadMax }
 
     /// Has at most so many bytes of huge pages ready ahead of what is used.
-    public mutating func prepare(atMost byteCount: Int) { feeder.leadMax = max(0, byteCount) }
+    package mutating func prepare(atMost byteCount: Int) { feeder.leadMax = max(0, byteCount) }
 
     /// Gives back pages that were made ready for a growth that has ended. For once a second.
-    public mutating func giveBackUnused() {
+    package mutating func giveBackUnused() {
         guard let unused = retreat() ?? feeder.look(at: Int(frontier) << Arena.pageShift) else { return }
         // A region may end within its last piece.
         let end = min(unused.upperBound, region.byteCount)

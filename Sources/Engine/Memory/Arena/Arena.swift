@@ -15,7 +15,7 @@ import Synchronization
 /// slices of the caller's choosing, so no free ever waits for the kernel.
 ///
 /// An allocation that does not fit answers nil: a full cache is weather, not a bug.
-@safe public struct Arena: ~Copyable {
+@usableFromInline @safe package struct Arena: ~Copyable {
     /// Before the regions, so that its thread is gone when they go.
     var feeder: PageFeeder
     var region: Region
@@ -24,7 +24,7 @@ import Synchronization
     let listRegion: Region
 
     /// How handles of this arena become addresses.
-    public let addresses: AddressMap
+    package let addresses: AddressMap
     // Unsafe pointers below: each is the start of a region above and lives as long as self.
     let pageMap: UnsafeMutablePointer<UInt32>
     let spans: UnsafeMutablePointer<Span>
@@ -35,7 +35,7 @@ import Synchronization
     let pageCount: UInt32
     let pageLimit: UInt32
     /// What comes was there before, and has only to be put somewhere else: the limit does not hold for it.
-    public var exceedsLimit = false
+    package var exceedsLimit = false
     /// The first page that no span has covered yet.
     var frontier: UInt32 = 1
     /// Pages below the frontier that wait for the feeder to be done with them (see `PageFeeder`), or no span.
@@ -49,9 +49,9 @@ import Synchronization
     var largeBins: UInt64 = 0
 
     /// The sizes of all allocated blocks, in bytes.
-    public private(set) var usedBytes = 0
+    package private(set) var usedBytes = 0
     /// How many blocks are allocated.
-    public private(set) var blockCount = 0
+    package private(set) var blockCount = 0
     /// What blocks in shared slabs take beyond their sizes. Moving them does not win it back.
     package internal(set) var slackBytes = 0
     /// Pages in slabs and runs.
@@ -72,7 +72,7 @@ import Synchronization
     /// Reserves `byteCount` bytes of address space (up to 64 GiB at 16 bytes a granule: see `granuleBytes`).
     /// Nothing is touched yet. Blocks use no more than `limit` of them, if it is given, unless `exceedsLimit`. `hugePages` has a
     /// thread put huge pages ahead of the frontier. Answers nil where the kernel refuses the reservation.
-    public init?(
+    package init?(
         byteCount: Int, limit: Int? = nil, heaps: Int = 1, numaNode: Int? = nil, hugePages: Bool = true,
         placePageFeeder: @escaping @Sendable () -> Void = {}
     ) {
@@ -126,22 +126,22 @@ import Synchronization
     private let anchor = Atomic<Bool>(false)
 
     /// Bytes that a handle counts by: 8 up to 32 GiB, 16 up to 64 GiB, and so on.
-    public var granuleBytes: Int { 1 &<< granuleShift }
+    package var granuleBytes: Int { 1 &<< granuleShift }
 
     /// At most so many bytes of memory stand behind the arena now: pages in use, pages free but not given back.
-    public var committedBytes: Int { (heldPages + dirtyPages) * Arena.pageBytes }
+    package var committedBytes: Int { (heldPages + dirtyPages) * Arena.pageBytes }
 
     /// Bytes that no block has ever covered: certain room, in one piece.
-    public var untouchedBytes: Int { max(0, Int(pageLimit) - Int(frontier)) * Arena.pageBytes }
+    package var untouchedBytes: Int { max(0, Int(pageLimit) - Int(frontier)) * Arena.pageBytes }
 
     /// Bytes of pages that blocks may use.
-    public var limitBytes: Int { Int(pageLimit) * Arena.pageBytes }
+    package var limitBytes: Int { Int(pageLimit) * Arena.pageBytes }
 
     /// Bytes of them that hold nothing, wherever they are; below zero where something went beyond them.
-    public var roomBytes: Int { limitBytes - heldPages * Arena.pageBytes }
+    package var roomBytes: Int { limitBytes - heldPages * Arena.pageBytes }
 
     /// What the arena itself keeps beside the blocks: the page map and the spans.
-    public var bookkeepingBytes: Int { Int(frontier) * 4 + Int(spanCount) * MemoryLayout<Span>.stride }
+    package var bookkeepingBytes: Int { Int(frontier) * 4 + Int(spanCount) * MemoryLayout<Span>.stride }
 
     static var pageBytes: Int { 4096 }
     static var pageShift: Int { 12 }

@@ -8,13 +8,13 @@
 /// 64 steps to a doubling: at most 1.6 % of a block in a slab is slack. Large blocks grow by eighths, so that appending to them
 /// copies little. Every value is a pure function of the request, so a caller can tell whether two lengths share a block size
 /// without asking the arena.
-public enum BlockSize {
+@usableFromInline package enum BlockSize {
     /// The largest block that shares its pages with others of its class.
-    @inlinable public static var slabMax: Int { 64 << 10 }
+    @inlinable package static var slabMax: Int { 64 << 10 }
     @usableFromInline static var classCount: Int { 512 }
 
     /// The size of the block that a request for `byteCount` bytes gets, before rounding to the arena's granule.
-    @inlinable public static func rounding(_ byteCount: Int) -> Int {
+    @inlinable package static func rounding(_ byteCount: Int) -> Int {
         if byteCount <= 1024 { return byteCount <= 8 ? 8 : (byteCount &+ 7) & ~7 }
         // 2^k < byteCount <= 2^(k+1)
         let k = Int.bitWidth &- 1 &- (byteCount &- 1).leadingZeroBitCount

@@ -1,16 +1,16 @@
 import Glibc
 
 /// One name in a folder.
-public struct DiskEntry: Equatable, Sendable {
+package struct DiskEntry: Equatable, Sendable {
     /// The name, without the folder.
-    public var name: String
+    package var name: String
     /// Bytes; 0 for a folder.
-    public var size: Int
+    package var size: Int
     /// Whether it is a folder.
-    public var isFolder: Bool
+    package var isFolder: Bool
 
     /// A name in a folder.
-    public init(name: String, size: Int, isFolder: Bool) {
+    package init(name: String, size: Int, isFolder: Bool) {
         self.name = name
         self.size = size
         self.isFolder = isFolder
@@ -18,15 +18,15 @@ public struct DiskEntry: Equatable, Sendable {
 }
 
 /// An errno value as an error.
-public struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
+package struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
     /// As in errno.h.
-    public var errno: Int32
+    package var errno: Int32
 
     /// An errno value.
-    public init(errno: Int32) { self.errno = errno }
+    package init(errno: Int32) { self.errno = errno }
 
     /// There is nothing of that name.
-    public static var notFound: DiskError { DiskError(errno: ENOENT) }
+    package static var notFound: DiskError { DiskError(errno: ENOENT) }
 
     /// The file system does not offer what was asked for, or not in that way. The disk itself is fine.
     package var isUnsupported: Bool { [EINVAL, EOPNOTSUPP, ENOSYS, ESPIPE].contains(errno) }
@@ -35,11 +35,11 @@ public struct DiskError: Error, Equatable, Sendable, CustomStringConvertible {
     package var rulesOutFolderSync: Bool { isUnsupported || errno == EBADF || errno == EISDIR }
 
     /// In words.
-    public var description: String { errorName(errno) }
+    package var description: String { errorName(errno) }
 }
 
 /// A folder that others are kept out of, until nobody holds this any more or the process ends, however it does.
-public final class FolderClaim: Sendable {
+package final class FolderClaim: Sendable {
     /// The folder, open; nil where there is nobody to keep out.
     private let descriptor: Int32?
 
@@ -49,7 +49,7 @@ public final class FolderClaim: Sendable {
 }
 
 /// Steps on files that block: for start, stop and control paths. Each either happens or throws its errno value.
-public protocol Disk: Sendable {
+package protocol Disk: Sendable {
     /// Names this run of the machine: after another one, what was not synced may be missing. Nil where it has no name.
     var boot: String? { get }
     /// What a folder holds, by name.

@@ -1,29 +1,29 @@
 /// A file that one ring has opened: a dense slot, reused after `.fileClosed`, and a generation.
-public struct FileID: Equatable, Hashable, Sendable {
+@usableFromInline package struct FileID: Equatable, Hashable, Sendable {
     /// Index into per-file arrays.
-    public var slot: UInt32
+    @usableFromInline package var slot: UInt32
     /// 24 bits, counted up at each reuse of the slot.
-    public var generation: UInt32
+    @usableFromInline package var generation: UInt32
 
     /// A file's name. Rings hand them out; tests may forge them.
     @inlinable
-    public init(slot: UInt32, generation: UInt32) {
+    package init(slot: UInt32, generation: UInt32) {
         self.slot = slot
         self.generation = generation
     }
 
     /// No file.
-    @inlinable public static var none: FileID { FileID(slot: .max, generation: 0) }
+    @inlinable package static var none: FileID { FileID(slot: .max, generation: 0) }
 }
 
 /// An open file as other rings of the process can use it.
-public struct SharedFile: Sendable {
+package struct SharedFile: Sendable {
     let number: Int32
     var isDirect = false
 }
 
 /// What a file is opened for.
-public enum FileMode: Sendable {
+package enum FileMode: Sendable {
     /// Read what is there.
     case read
     /// Write, made if it is not there; what it holds stays.
@@ -35,13 +35,13 @@ public enum FileMode: Sendable {
 }
 
 /// Writes past the page cache (O_DIRECT).
-public enum DirectWrite {
+package enum DirectWrite {
     /// What memory, offset and length are multiples of: at least as much as any disk asks for.
-    public static let alignment = 4096
+    package static let alignment = 4096
 }
 
 /// What becomes of the bytes of a write.
-public enum WriteManner: Sendable {
+package enum WriteManner: Sendable {
     /// They are in the page cache; the kernel writes them when it likes.
     case cached
     /// They are on the disk when the event comes (O_DSYNC for this one write).
@@ -60,7 +60,7 @@ public enum WriteManner: Sendable {
 /// - Rare steps of a control path (truncate, the switch of a manifest) are calls of `disk` that block: they come a few
 ///   times an hour, and have to follow each other anyway. What may take long, as the removal of a large file or a new
 ///   name while the journal is being written, goes through the ring.
-public protocol FileDriver: ~Copyable {
+package protocol FileDriver: ~Copyable {
     /// Opens a file; `.fileOpened` says whether it worked. Only then may the file be used.
     /// - Parameter isDirect: its writes go past the page cache (O_DIRECT), as long as memory, offset and length of each
     ///   are multiples of `DirectWrite.alignment`. The first that is not ends that for the file: it is written like any other
@@ -143,18 +143,18 @@ public protocol FileDriver: ~Copyable {
 
 extension FileDriver where Self: ~Copyable {
     /// Shares nothing.
-    public mutating func share(_ file: FileID) -> SharedFile? { nil }
+    package mutating func share(_ file: FileID) -> SharedFile? { nil }
 
     /// Borrows nothing.
-    public mutating func borrow(_ file: SharedFile) -> FileID { .none }
+    package mutating func borrow(_ file: SharedFile) -> FileID { .none }
 
     /// Opens a file that goes through the page cache.
-    public mutating func openFile(_ path: String, _ mode: FileMode) -> FileID {
+    package mutating func openFile(_ path: String, _ mode: FileMode) -> FileID {
         openFile(path, mode, isDirect: false)
     }
 
     /// Writes all of `bytes` at `offset`, into the page cache or onto the disk.
-    public mutating func write(
+    package mutating func write(
         _ file: FileID, _ bytes: UnsafeRawBufferPointer, at offset: Int64, tag: UInt16, durable: Bool
     ) {
         unsafe write(file, bytes, at: offset, tag: tag, durable ? .durable : .cached)
@@ -163,15 +163,15 @@ extension FileDriver where Self: ~Copyable {
 
 extension Event {
     /// The file of a file event.
-    @inlinable public var file: FileID { FileID(slot: socket.slot, generation: socket.generation) }
+    @inlinable package var file: FileID { FileID(slot: socket.slot, generation: socket.generation) }
     /// The caller's tag of a file event.
-    @inlinable public var tag: UInt16 { buffer.rawValue }
+    @inlinable package var tag: UInt16 { buffer.rawValue }
     /// The errno value of a file event that failed, else 0.
-    @inlinable public var failure: Int32 { count < 0 ? -count : 0 }
+    @inlinable package var failure: Int32 { count < 0 ? -count : 0 }
 
     /// A file event: `outcome` is a number of bytes or 0, or a negative errno value.
     @inlinable
-    public init(_ kind: Kind, _ file: FileID, tag: UInt16, outcome: Int32) {
+    package init(_ kind: Kind, _ file: FileID, tag: UInt16, outcome: Int32) {
         self.init(
             kind, SocketID(slot: file.slot, generation: file.generation), buffer: BufferID(rawValue: tag),
             count: outcome)
@@ -180,8 +180,8 @@ extension Event {
 
 extension FileDriver where Self: ~Copyable {
     /// A driver that cannot set space aside only reports the end.
-    public mutating func reserve(_ file: FileID, _ part: Range<Int64>) { allocate(file, upTo: 0) }
+    package mutating func reserve(_ file: FileID, _ part: Range<Int64>) { allocate(file, upTo: 0) }
 
     /// A driver that cannot set space aside does nothing.
-    public mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 { 0 }
+    package mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 { 0 }
 }

@@ -1,18 +1,18 @@
 import Glibc
 
 /// The machine's disk, by system calls that block.
-public struct SystemDisk: Disk, Sendable {
+package struct SystemDisk: Disk, Sendable {
     /// The kernel's name for it.
-    public var boot: String? {
+    package var boot: String? {
         // Not by `read`, which goes by the size: that of a file in /proc is 0.
         smallFile("/proc/sys/kernel/random/boot_id").map { String($0.prefix { $0 != "\n" }) }
     }
 
     /// The machine's disk.
-    public init() {}
+    package init() {}
 
     /// What a folder holds, by name.
-    public func list(_ folder: String) throws(DiskError) -> [DiskEntry] {
+    package func list(_ folder: String) throws(DiskError) -> [DiskEntry] {
         guard let stream = unsafe opendir(folder) else { throw .current }
         defer { unsafe closedir(stream) }
         var entries: [DiskEntry] = []
@@ -39,21 +39,21 @@ public struct SystemDisk: Disk, Sendable {
     }
 
     /// The size of a file.
-    public func size(_ path: String) throws(DiskError) -> Int {
+    package func size(_ path: String) throws(DiskError) -> Int {
         var facts = stat()
         guard unsafe stat(path, &facts) == 0 else { throw .current }
         return Int(facts.st_size)
     }
 
     /// Seconds since a file has been written to, by the wall clock.
-    public func idleSeconds(_ path: String) throws(DiskError) -> Int64 {
+    package func idleSeconds(_ path: String) throws(DiskError) -> Int64 {
         var facts = stat()
         guard unsafe stat(path, &facts) == 0 else { throw .current }
         return SystemClock.wallNanos / 1_000_000_000 - Int64(facts.st_mtim.tv_sec)
     }
 
     /// Up to `count` bytes from `offset`.
-    public func read(_ path: String, from offset: Int, count: Int) throws(DiskError) -> [UInt8] {
+    package func read(_ path: String, from offset: Int, count: Int) throws(DiskError) -> [UInt8] {
         let file = try open(path, O_RDONLY)
         defer { _ = Glibc.close(file) }
         var failure: DiskError?
@@ -75,7 +75,7 @@ public struct SystemDisk: Disk, Sendable {
     }
 
     /// Up to `bytes.byteCount` bytes from `offset`, into memory that is there. Answers how many; fewer only at the end.
-    public func read(_ path: String, from offset: Int, into bytes: inout MutableRawSpan) throws(DiskError)
+    package func read(_ path: String, from offset: Int, into bytes: inout MutableRawSpan) throws(DiskError)
         -> Int
     {
         let file = try open(path, O_RDONLY)
@@ -97,12 +97,12 @@ public struct SystemDisk: Disk, Sendable {
     }
 
     /// Makes an empty file.
-    public func create(_ path: String) throws(DiskError) {
+    package func create(_ path: String) throws(DiskError) {
         _ = Glibc.close(try open(path, O_WRONLY | O_CREAT | O_TRUNC))
     }
 
     /// Writes a file whole and puts its bytes on the disk.
-    public func write(_ path: String, _ bytes: [UInt8]) throws(DiskError) {
+    package func write(_ path: String, _ bytes: [UInt8]) throws(DiskError) {
         let file = try open(path, O_WRONLY | O_CREAT | O_TRUNC)
         defer { _ = Glibc.close(file) }
         try writeAll(bytes, at: 0, to: file)
@@ -110,7 +110,7 @@ public struct SystemDisk: Disk, Sendable {
     }
 
     /// Writes and commits at an offset.
-    public func commit(
+    package func commit(
         _ path: String, _ bytes: [UInt8], at offset: Int, durable: Bool
     ) throws(DiskError) {
         let file = try open(path, O_WRONLY | O_CREAT | (durable ? O_DSYNC : 0))
@@ -138,35 +138,35 @@ public struct SystemDisk: Disk, Sendable {
     }
 
     /// Cuts a file and puts that on the disk.
-    public func truncate(_ path: String, to size: Int) throws(DiskError) {
+    package func truncate(_ path: String, to size: Int) throws(DiskError) {
         let file = try open(path, O_WRONLY)
         defer { _ = Glibc.close(file) }
         guard ftruncate(file, off_t(size)) == 0, fsync(file) == 0 else { throw .current }
     }
 
     /// rename(2).
-    public func rename(_ path: String, to newPath: String) throws(DiskError) {
+    package func rename(_ path: String, to newPath: String) throws(DiskError) {
         guard unsafe Glibc.rename(path, newPath) == 0 else { throw .current }
     }
 
     /// linkat(2). Of a symbolic link it is the file that gets the name.
-    public func link(_ path: String, to newPath: String) throws(DiskError) {
+    package func link(_ path: String, to newPath: String) throws(DiskError) {
         guard unsafe linkat(AT_FDCWD, path, AT_FDCWD, newPath, AT_SYMLINK_FOLLOW) == 0 else { throw .current }
     }
 
     /// unlink(2).
-    public func remove(_ path: String) throws(DiskError) {
+    package func remove(_ path: String) throws(DiskError) {
         guard unsafe unlink(path) == 0 else { throw .current }
     }
 
     /// mkdir(2) with Redis's mode, 0755.
-    public func makeFolder(_ path: String) throws(DiskError) {
+    package func makeFolder(_ path: String) throws(DiskError) {
         guard unsafe mkdir(path, 0o755) != 0, errno != EEXIST else { return }
         throw .current
     }
 
     /// flock(2) on the folder itself, which stays open as long as the claim is held.
-    public func claim(_ folder: String) throws(DiskError) -> FolderClaim {
+    package func claim(_ folder: String) throws(DiskError) -> FolderClaim {
         let descriptor = try open(folder, O_RDONLY | O_DIRECTORY)
         guard flock(descriptor, LOCK_EX | LOCK_NB) != 0 else { return FolderClaim(descriptor: descriptor) }
         let failure = DiskError.current
@@ -175,7 +175,7 @@ public struct SystemDisk: Disk, Sendable {
     }
 
     /// statvfs(3).
-    public func freeBytes(in folder: String) throws(DiskError) -> Int {
+    package func freeBytes(in folder: String) throws(DiskError) -> Int {
         var facts = statvfs()
         guard unsafe statvfs(folder, &facts) == 0 else { throw .current }
         // A FUSE file system that does not know its size reports zeros.
@@ -184,7 +184,7 @@ public struct SystemDisk: Disk, Sendable {
     }
 
     /// fsync(2) of a folder.
-    public func syncFolder(_ path: String) throws(DiskError) {
+    package func syncFolder(_ path: String) throws(DiskError) {
         do throws(DiskError) {
             let folder = try open(path, O_RDONLY | O_DIRECTORY)
             defer { _ = Glibc.close(folder) }

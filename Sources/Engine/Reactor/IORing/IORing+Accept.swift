@@ -2,7 +2,7 @@ import CShims
 import Glibc
 
 /// The listening sockets of one ring, found by the index that their owner chose.
-public struct Listeners {
+package struct Listeners {
     struct Entry {
         var descriptor: Int32 = -1
         /// 24 bits, counted up when the index is reused.
@@ -14,7 +14,7 @@ public struct Listeners {
     }
 
     /// Indices are below.
-    public static var limit: Int { 176 }
+    package static var limit: Int { 176 }
     /// An array: the ring that holds it is lent to functions by copying it.
     var entries = [Entry](repeating: Entry(), count: Listeners.limit)
     /// The earliest of the `resumeAt`; 0 if there is none.
@@ -35,7 +35,7 @@ extension IORing {
     static var refusalsPerBackOff: Int { 64 }
 
     /// Accepts connections until `stopListening`.
-    public mutating func listen(on descriptor: Int32, index: Int) {
+    package mutating func listen(on descriptor: Int32, index: Int) {
         precondition(index >= 0 && index < Listeners.limit, "a listener's index is beyond the limit")
         precondition(!listeners.entries[index].armed, "this index listens already")
         holdSpare()
@@ -50,7 +50,7 @@ extension IORing {
     package mutating func keepWaitingConnections() { listeners.refusesWaiting = false }
 
     /// Accepts no more from this listener.
-    public mutating func stopListening(index: Int) {
+    package mutating func stopListening(index: Int) {
         precondition(index >= 0 && index < Listeners.limit, "a listener's index is beyond the limit")
         listeners.entries[index].wanted = false
         listeners.entries[index].resumeAt = 0
@@ -65,7 +65,7 @@ extension IORing {
     }
 
     /// Pauses or resumes a listener; see the protocol.
-    public mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32) {
+    package mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32) {
         let descriptor = listeners.entries[index].descriptor
         // One that has been shut must not open again. After a failure the queue keeps its length.
         if Listener.isListening(descriptor) { _ = Glibc.listen(descriptor, backlog) }

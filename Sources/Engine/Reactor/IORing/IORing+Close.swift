@@ -9,13 +9,13 @@ import Glibc
 // A peer that has hung up with nothing in flight needs the last step only.
 extension IORing {
     /// Takes over a connected socket.
-    public mutating func adopt(_ descriptor: Int32) -> SocketID {
+    package mutating func adopt(_ descriptor: Int32) -> SocketID {
         precondition(descriptor >= 0, "a socket has a descriptor")
         return sockets.insert(descriptor)
     }
 
     /// Gives up a socket without closing it; see the protocol.
-    public mutating func release(_ socket: SocketID) -> Int32? {
+    package mutating func release(_ socket: SocketID) -> Int32? {
         guard disarm(socket), !sockets[socket.slot].flags.contains(.sending) else { return nil }
         if sockets[socket.slot].flags.contains(.registered) {
             guard setFile(socket.slot, to: -1) else { return nil }
@@ -26,7 +26,7 @@ extension IORing {
     }
 
     /// Closes the sending side; see the protocol.
-    public mutating func endSending(_ socket: SocketID) {
+    package mutating func endSending(_ socket: SocketID) {
         requireOpen(socket)
         sendLastAlert(on: socket)
         // It fails only on a broken connection, which the receive reports.
@@ -34,7 +34,7 @@ extension IORing {
     }
 
     /// Cancels what is in flight and closes.
-    public mutating func close(_ socket: SocketID) {
+    package mutating func close(_ socket: SocketID) {
         requireOpen(socket)
         if sockets[socket.slot].flags.contains(.secure) { return closeSecurely(socket) }
         closeRaw(socket)

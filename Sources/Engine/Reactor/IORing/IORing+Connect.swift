@@ -8,7 +8,7 @@ import Glibc
 // nobody moves it, held by the socket's entry (in the place of the send that there cannot be yet) until the connect ends.
 extension IORing {
     /// Opens a connection; `.connected` or `.connectFailed` follows. Fails at once only for want of a descriptor.
-    public mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID {
+    package mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID {
         if address.security != nil, secureSockets() == nil {
             throw RemoteAddress.Failure(address: address.description, errno: errno, reason: errorName(errno))
         }

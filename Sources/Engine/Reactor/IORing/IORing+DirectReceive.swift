@@ -11,7 +11,7 @@ extension IORing {
     static var singleReceivesMax: UInt8 { 4 }
 
     /// Receives without waiting; see the protocol.
-    public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int {
+    package mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int {
         guard !room.isEmpty, disarm(socket) else { return 0 }
         submit()
         guard hasRoomForCompletions else { return 0 }

@@ -7,19 +7,19 @@ import Glibc
 // hundred milliseconds for a file of gigabytes.
 extension IORing {
     /// Opens a file.
-    public mutating func openFile(_ path: String, _ mode: FileMode, isDirect: Bool) -> FileID {
+    package mutating func openFile(_ path: String, _ mode: FileMode, isDirect: Bool) -> FileID {
         var operation = FileOperation()
         operation.openFlags = mode.flags | O_CLOEXEC | (isDirect ? directFlag : 0)
         return begin(operation, path: path)
     }
 
     /// Makes room.
-    public mutating func allocate(_ file: FileID, upTo end: Int64) {
+    package mutating func allocate(_ file: FileID, upTo end: Int64) {
         begin(.allocate, file, end)
     }
 
     /// Sets space aside.
-    public mutating func reserve(_ file: FileID, _ part: Range<Int64>) {
+    package mutating func reserve(_ file: FileID, _ part: Range<Int64>) {
         var operation = unsafe FileOperation(kind: .reserve)
         (operation.file, operation.offset, operation.remaining) = (
             UInt32(files.open(file)), part.lowerBound, part.count
@@ -28,7 +28,7 @@ extension IORing {
     }
 
     /// Sets space aside in this call.
-    public mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 {
+    package mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 {
         let descriptor = files.files[files.open(file)].descriptor
         while coronet_fallocate(descriptor, Self.keepSize, part.lowerBound, Int64(part.count)) != 0 {
             if errno != EINTR { return Self.failure(errno, ofReservingUpTo: part.upperBound) }
@@ -49,12 +49,12 @@ extension IORing {
     }
 
     /// Begins writeback.
-    public mutating func beginWriteback(_ file: FileID, from offset: Int64, count: Int64) {
+    package mutating func beginWriteback(_ file: FileID, from offset: Int64, count: Int64) {
         hint(.writeback, file, offset, count)
     }
 
     /// Lets bytes leave the page cache.
-    public mutating func uncache(_ file: FileID, from offset: Int64, count: Int64) {
+    package mutating func uncache(_ file: FileID, from offset: Int64, count: Int64) {
         hint(.uncache, file, offset, count)
     }
 
@@ -73,7 +73,7 @@ extension IORing {
     }
 
     /// Cuts a file.
-    public mutating func cut(_ file: FileID, to length: Int64) {
+    package mutating func cut(_ file: FileID, to length: Int64) {
         begin(.cut, file, length)
     }
 
@@ -85,7 +85,7 @@ extension IORing {
     }
 
     /// Writes all of `bytes`.
-    public mutating func write(
+    package mutating func write(
         _ file: FileID, _ bytes: UnsafeRawBufferPointer, at offset: Int64, tag: UInt16, _ manner: WriteManner
     ) {
         var operation = unsafe FileOperation(
@@ -100,7 +100,7 @@ extension IORing {
     }
 
     /// Writes in this call.
-    public mutating func writeNow(_ file: FileID, _ bytes: UnsafeRawBufferPointer, at offset: Int64) -> Int {
+    package mutating func writeNow(_ file: FileID, _ bytes: UnsafeRawBufferPointer, at offset: Int64) -> Int {
         let descriptor = files.files[files.open(file)].descriptor
         while true {
             let count = unsafe pwrite(descriptor, bytes.baseAddress, bytes.count, off_t(offset))
@@ -110,7 +110,7 @@ extension IORing {
     }
 
     /// Writes in this call, in one piece.
-    public mutating func writeNow(
+    package mutating func writeNow(
         _ file: FileID, repeating piece: UnsafeRawBufferPointer, at offset: Int64, upTo end: Int64
     ) -> Int {
         let descriptor = files.files[files.open(file)].descriptor
@@ -133,7 +133,7 @@ extension IORing {
     }
 
     /// Reads up to the end of the file or of `bytes`.
-    public mutating func read(
+    package mutating func read(
         _ file: FileID, into bytes: UnsafeMutableRawBufferPointer, at offset: Int64, tag: UInt16
     ) {
         precondition(bytes.count <= Int(Int32.max), "a read is below 2 GiB: its length is an event's count")
@@ -146,28 +146,28 @@ extension IORing {
     }
 
     /// fsync or fdatasync.
-    public mutating func sync(_ file: FileID, dataOnly: Bool, tag: UInt16) {
+    package mutating func sync(_ file: FileID, dataOnly: Bool, tag: UInt16) {
         var operation = unsafe FileOperation(kind: .sync, isDurable: dataOnly, tag: tag)
         operation.file = UInt32(files.open(file))
         begin(operation)
     }
 
     /// Closes when nothing is under way any more.
-    public mutating func closeFile(_ file: FileID) {
+    package mutating func closeFile(_ file: FileID) {
         let slot = files.open(file)
         files.files[slot].isClosing = true
         closeFileIfIdle(UInt32(slot))
     }
 
     /// The file's descriptor.
-    public mutating func share(_ file: FileID) -> SharedFile? {
+    package mutating func share(_ file: FileID) -> SharedFile? {
         let slot = files.open(file)
         files.files[slot].isShared = true
         return SharedFile(number: files.files[slot].descriptor, isDirect: files.files[slot].isDirect)
     }
 
     /// Enters another ring's descriptor into the table.
-    public mutating func borrow(_ shared: SharedFile) -> FileID {
+    package mutating func borrow(_ shared: SharedFile) -> FileID {
         let file = files.insertFile()
         files.files[Int(file.slot)].descriptor = shared.number
         files.files[Int(file.slot)].isBorrowed = true
@@ -176,14 +176,14 @@ extension IORing {
     }
 
     /// Gives a file another name.
-    public mutating func renameFile(_ path: String, to newPath: String) -> FileID {
+    package mutating func renameFile(_ path: String, to newPath: String) -> FileID {
         var operation = unsafe FileOperation(kind: .rename)
         unsafe operation.target = UnsafeMutableRawPointer(strdup(newPath))
         return begin(operation, path: path)
     }
 
     /// Removes a file.
-    public mutating func removeFile(_ path: String) -> FileID {
+    package mutating func removeFile(_ path: String) -> FileID {
         begin(unsafe FileOperation(kind: .remove), path: path)
     }
 
@@ -199,7 +199,7 @@ extension IORing {
 
     /// Makes places for memory to write from. The first region is mapped now, to see whether it can be; each of the others with the first
     /// write from it, when its pages are there: all at once would take milliseconds.
-    public mutating func registerFileBuffers(_ regions: [UnsafeRawBufferPointer]) -> Int32 {
+    package mutating func registerFileBuffers(_ regions: [UnsafeRawBufferPointer]) -> Int32 {
         // Worker threads write from any memory alike.
         guard epoll == nil else { return 0 }
         var ring = unsafe queues.ring
@@ -228,7 +228,7 @@ extension IORing {
     }
 
     /// Writes come from ordinary memory again.
-    public mutating func unregisterFileBuffers() {
+    package mutating func unregisterFileBuffers() {
         guard unsafe !files.registered.isEmpty else { return }
         var ring = unsafe queues.ring
         _ = unsafe io_uring_unregister_buffers(&ring)
@@ -236,7 +236,7 @@ extension IORing {
     }
 
     /// The machine's disk.
-    public var disk: any Disk { SystemDisk() }
+    package var disk: any Disk { SystemDisk() }
 
     private mutating func closeFileIfIdle(_ slot: UInt32) {
         guard files.files[Int(slot)].isClosing, files.files[Int(slot)].operations == 0 else { return }

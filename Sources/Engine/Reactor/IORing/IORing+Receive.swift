@@ -12,7 +12,7 @@ import Glibc
 // A single-shot receive (`IORing+DirectReceive`) is armed again only by the next turn.
 extension IORing {
     /// Lets received bytes flow, at first or again.
-    public mutating func startReceiving(_ socket: SocketID) {
+    package mutating func startReceiving(_ socket: SocketID) {
         requireOpen(socket)
         if sockets[socket.slot].flags.contains(.secure) { return startReceivingSecurely(socket) }
         startReceivingRaw(socket)
@@ -26,7 +26,7 @@ extension IORing {
     }
 
     /// Stops the flow; the kernel's last few buffers may still come.
-    public mutating func pauseReceiving(_ socket: SocketID) {
+    package mutating func pauseReceiving(_ socket: SocketID) {
         requireOpen(socket)
         sockets[socket.slot].flags.remove(.receiveWanted)
         if sockets[socket.slot].flags.contains(.starved) { sockets.removeStarved(slot: socket.slot) }
@@ -35,17 +35,17 @@ extension IORing {
 
     /// The bytes that a `.received` event announced.
     @_lifetime(borrow self)
-    public func bytes(of buffer: BufferID, count: Int) -> RawSpan {
+    package func bytes(of buffer: BufferID, count: Int) -> RawSpan {
         buffers.bytes(of: buffer, count: count)
     }
 
     /// Gives a buffer back to the kernel.
-    public mutating func recycle(_ buffer: BufferID) {
+    package mutating func recycle(_ buffer: BufferID) {
         buffers.giveBack(buffer)
     }
 
     /// Gives memory back that has not been needed since the last call.
-    public mutating func trim() {
+    package mutating func trim() {
         buffers.trim()
     }
 

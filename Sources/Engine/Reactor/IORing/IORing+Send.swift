@@ -8,7 +8,7 @@ import Glibc
 // clients, 0.64 turns and system calls an operation instead of 0.89 at pipeline 1, 0.036 instead of 0.052 at 16.
 extension IORing {
     /// Sends all of `bytes`; short sends are continued inside.
-    public mutating func send(_ socket: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool) {
+    package mutating func send(_ socket: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool) {
         requireOpen(socket)
         if sockets[socket.slot].flags.contains(.secure) {
             return unsafe sendSecurely(socket, bytes, isAwaited: isAwaited)

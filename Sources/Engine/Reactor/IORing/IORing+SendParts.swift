@@ -54,7 +54,7 @@ import Glibc
 
 extension IORing {
     /// Sends all of `parts`; short sends are continued inside.
-    public mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer]) {
+    package mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer]) {
         requireOpen(socket)
         let send = unsafe GatheredSend(parts, zeroCopyBytesMin: zeroCopyBytesMin)
         precondition(!sockets[socket.slot].flags.contains(.secure), "an encrypted socket sends one piece")

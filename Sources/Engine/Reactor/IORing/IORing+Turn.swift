@@ -12,7 +12,7 @@ import Synchronization
 //    DEFER_TASKRUN completions come into being only while this thread is inside enter with GETEVENTS.
 extension IORing {
     /// Submits, waits and reaps; see the protocol.
-    public mutating func turn(until deadline: Instant?, into events: inout EventBatch) {
+    package mutating func turn(until deadline: Instant?, into events: inout EventBatch) {
         events.removeAll()
         if let secure { return turnSecurely(until: deadline, into: &events, secure) }
         turnRaw(until: deadline, into: &events)
@@ -116,7 +116,7 @@ extension IORing {
     }
 
     /// Submits without waiting or reaping; see the protocol.
-    public mutating func submit() {
+    package mutating func submit() {
         if unsafe submissionNext != queues.submissionHead.pointee.load(ordering: .acquiring) { submitEarly() }
     }
 

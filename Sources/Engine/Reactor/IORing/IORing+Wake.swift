@@ -7,7 +7,7 @@ extension IORing {
     /// A message from ring to ring, in the batch that is submitted anyhow: no system call of its own. Its success
     /// is reported there, not here. It fails when the peer has gone (it needs no waking) or when the peer's
     /// completion queue is overrun (it is awake).
-    public mutating func wake(_ peer: WakeHandle) {
+    package mutating func wake(_ peer: WakeHandle) {
         counters.wakesSent &+= 1
         let entry = unsafe nextSubmission()
         let message = Self.token(.wake, slot: .max, generation: 0)

@@ -6,7 +6,7 @@ extension IORing {
     /// wait. As they come they are bound to the same CPU as the ring's thread, and take it away for milliseconds at a time: beside it
     /// a node that syncs before each reply does a fifth more, and its slowest hundredth waits half as long.
     /// - Returns: 0, or an errno value.
-    public func placeWorkers(on cpus: [CPU]) -> Int32 {
+    package func placeWorkers(on cpus: [CPU]) -> Int32 {
         if let epoll {
             epoll.workers.cpus = cpus
             return 0

@@ -13,7 +13,7 @@ import Glibc
 ///      63      56 55          32 31            0
 ///      | kind    | generation   | slot         |
 @safe
-public struct IORing: RingDriver, ~Copyable {
+package struct IORing: RingDriver, ~Copyable {
     /// What an operation was, in the top byte of `user_data`.
     enum Operation: UInt8 {
         case accept = 1
@@ -60,15 +60,15 @@ public struct IORing: RingDriver, ~Copyable {
     /// The longest single read or write of a file: a length travels as 32 bits.
     var filePieceBytes = 1 << 30
     /// For how many completions a turn waits.
-    public var coalescing = Coalescing.none
+    package var coalescing = Coalescing.none
     /// What happened besides the events.
-    public internal(set) var counters = RingCounters()
+    package internal(set) var counters = RingCounters()
 
     /// What the kernel granted.
-    public internal(set) var features: RingFeatures
+    package internal(set) var features: RingFeatures
 
     /// Makes a ring for the calling thread, after a small one has been seen to receive and to tell what it must.
-    public init(_ configuration: RingConfiguration = RingConfiguration()) throws(RingError) {
+    package init(_ configuration: RingConfiguration = RingConfiguration()) throws(RingError) {
         let tellsFailures = try Self.prove()
         try self.init(unproven: configuration)
         features.silentSends = tellsFailures
@@ -103,24 +103,24 @@ public struct IORing: RingDriver, ~Copyable {
     // MARK: small things
 
     /// How peers name this ring when they wake it.
-    public var wakeHandle: WakeHandle {
+    package var wakeHandle: WakeHandle {
         unsafe WakeHandle(rawValue: epoll?.descriptor ?? queues.ring.ring_fd)
     }
 
     /// Sockets open now.
-    public var openSockets: Int { sockets.openCount }
+    package var openSockets: Int { sockets.openCount }
 
     /// The monotonic clock, read now.
-    public mutating func now() -> Instant { SystemClock.monotonic }
+    package mutating func now() -> Instant { SystemClock.monotonic }
 
     /// Nanoseconds since 1970, read now.
-    public func wallClockNanos() -> Int64 { SystemClock.wallNanos }
+    package func wallClockNanos() -> Int64 { SystemClock.wallNanos }
 
     /// CPU time of the calling thread, which the ring belongs to.
-    public func processorNanos() -> UInt64 { SystemClock.threadNanos }
+    package func processorNanos() -> UInt64 { SystemClock.threadNanos }
 
     /// The socket's file descriptor.
-    public func descriptor(of socket: SocketID) -> Int32 {
+    package func descriptor(of socket: SocketID) -> Int32 {
         precondition(sockets.holds(slot: socket.slot, generation: socket.generation), "the socket is closed")
         return sockets[socket.slot].descriptor
     }
@@ -133,37 +133,37 @@ public struct IORing: RingDriver, ~Copyable {
 }
 
 /// What happened to a ring besides its events: for INFO, metrics and tests.
-public struct RingCounters: Sendable {
+package struct RingCounters: Sendable {
     /// Turns taken.
-    public var turns: UInt64 = 0
+    package var turns: UInt64 = 0
     /// System calls made for them.
-    public var enters: UInt64 = 0
+    package var enters: UInt64 = 0
     /// Those that waited for more than one completion.
-    public var coalescedWaits: UInt64 = 0
+    package var coalescedWaits: UInt64 = 0
     /// Turns that found the completion queue overrun.
-    public var overflows: UInt64 = 0
+    package var overflows: UInt64 = 0
     /// Times the kernel said that it had to drop completions for want of memory.
-    public var completionsDropped: UInt64 = 0
+    package var completionsDropped: UInt64 = 0
     /// Completions for a socket that was gone, ignored.
-    public var staleCompletions: UInt64 = 0
+    package var staleCompletions: UInt64 = 0
     /// Receives that found no buffer.
-    public var starvations: UInt64 = 0
+    package var starvations: UInt64 = 0
     /// Multishot operations that ended and were armed again.
-    public var rearms: UInt64 = 0
+    package var rearms: UInt64 = 0
     /// Sends that were continued: long ones, which go in pieces, and such as the kernel cut short.
-    public var shortSends: UInt64 = 0
+    package var shortSends: UInt64 = 0
     /// Reads and writes of files that the kernel cut short and that were continued.
-    public var shortTransfers: UInt64 = 0
+    package var shortTransfers: UInt64 = 0
     /// Writes from registered memory.
-    public var fixedWrites: UInt64 = 0
+    package var fixedWrites: UInt64 = 0
     /// Connections turned away because there were no descriptors left.
-    public var connectionsRefused: UInt64 = 0
+    package var connectionsRefused: UInt64 = 0
     /// Wake-ups sent to other cores.
-    public var wakesSent: UInt64 = 0
+    package var wakesSent: UInt64 = 0
     /// Wake-ups that did not reach their core.
-    public var wakesFailed: UInt64 = 0
+    package var wakesFailed: UInt64 = 0
     /// Wake-ups received.
-    public var wakesReceived: UInt64 = 0
+    package var wakesReceived: UInt64 = 0
     /// Sockets that have a registered descriptor now.
     package var registeredSockets: UInt64 = 0
     /// Receive buffers that were filled without a completion of their own.
@@ -176,5 +176,5 @@ public struct RingCounters: Sendable {
     package var zeroCopySendsCopied: UInt64 = 0
 
     /// Nothing has happened yet.
-    public init() {}
+    package init() {}
 }

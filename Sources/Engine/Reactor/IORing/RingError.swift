@@ -2,14 +2,14 @@ import CShims
 import Glibc
 
 /// Why a ring cannot be had, and what the operator can do about it.
-public struct RingError: Error, CustomStringConvertible, Equatable, Sendable {
+package struct RingError: Error, CustomStringConvertible, Equatable, Sendable {
     /// What is in the way.
-    public var cause: String
+    package var cause: String
     /// What removes it.
-    public var remedy: String
+    package var remedy: String
 
     /// Cause and remedy in one line.
-    public var description: String { "\(cause); \(remedy)" }
+    package var description: String { "\(cause); \(remedy)" }
 
     init(cause: String, remedy: String) {
         self.cause = cause
@@ -148,7 +148,7 @@ func smallFile(_ path: String) -> String? {
 }
 
 /// An errno value in words, for messages only.
-public func errorName(_ errno: Int32) -> String {
+package func errorName(_ errno: Int32) -> String {
     if let name = ChannelErrors.name(of: errno) { return name }
     guard let text = unsafe strerror(errno) else { return "error \(errno)" }
     return unsafe String(cString: text)

@@ -41,26 +41,26 @@ struct RingSetup: OptionSet, Sendable {
 }
 
 /// What this kernel grants a ring: logged at start, shown in INFO.
-public struct RingFeatures: Sendable, CustomStringConvertible {
+package struct RingFeatures: Sendable, CustomStringConvertible {
     /// The kernel's release.
-    public let kernel: String
+    package let kernel: String
     let setup: RingSetup
     /// The backend in use; never `.auto`.
     package let backend: IOBackend
     /// Registered buffers use up a limit that this user's other rings need in order to start.
     package internal(set) var sharesLockedMemory = false
     /// Enter finds the ring by index.
-    public internal(set) var registeredRing = false
+    package internal(set) var registeredRing = false
     /// Waiting does not count as waiting for a disk.
-    public internal(set) var noIOWait = false
+    package internal(set) var noIOWait = false
     /// Writes may come from memory that the kernel has mapped once.
-    public internal(set) var registeredBuffers = false
+    package internal(set) var registeredBuffers = false
 
     /// A wait for several completions may end with fewer after a while; see `Coalescing`.
-    public internal(set) var minimumWaits = false
+    package internal(set) var minimumWaits = false
 
     /// A send may report nothing but its failure; see `IORing+Send`.
-    public internal(set) var silentSends = true
+    package internal(set) var silentSends = true
 
     /// The notification of a zero-copy send says whether the kernel copied after all.
     var reportsCopies = false
@@ -92,15 +92,15 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
     ]
 
     /// Those that kernels newer than the oldest we run on have added: good to have, nothing to repair.
-    public static let optionalNames: Set = [
+    package static let optionalNames: Set = [
         "no index array", "no iowait", "minimum waits", "silent sends",
     ]
 
     /// The features that are there, in words.
-    public var names: String { vector.filter(\.present).map(\.name).joined(separator: ", ") }
+    package var names: String { vector.filter(\.present).map(\.name).joined(separator: ", ") }
 
     /// Every feature by name with whether it is there, in a fixed order.
-    public var vector: [(name: String, present: Bool)] {
+    package var vector: [(name: String, present: Bool)] {
         if backend == .epoll { return [("file I/O on worker threads", true)] + options }
         return RingSetup.peelOrder.reversed().map { (name: $0.name, present: setup.contains($0.0)) } + [
             ("registered ring", registeredRing), ("no iowait", noIOWait),
@@ -114,7 +114,7 @@ public struct RingFeatures: Sendable, CustomStringConvertible {
     }
 
     /// One line: `io_uring on Linux 6.18: submit all, single issuer, ...; without: silent sends`.
-    public var description: String {
+    package var description: String {
         let absent = vector.filter { !$0.present }.map { $0.name }.joined(separator: ", ")
         return "\(backend.rawValue) on Linux \(kernel): \(names)"
             + (absent.isEmpty ? "" : "; without: \(absent)")

@@ -16,7 +16,7 @@ extension IORing {
     }
 
     /// Nil unless the peer has shown a certificate that was verified.
-    public func peerNames(of socket: SocketID) -> CertificateNames? { secure?[socket]?.channel.peerNames }
+    package func peerNames(of socket: SocketID) -> CertificateNames? { secure?[socket]?.channel.peerNames }
 
     /// Makes the state on first use. Nil, with errno set, if there are no descriptors for it.
     mutating func secureSockets() -> SecureSockets? {

@@ -37,7 +37,7 @@ extension SecureChannel {
 }
 
 /// What a certificate calls its holder. The names are whole, even if they contain a zero byte.
-public struct CertificateNames {
+package struct CertificateNames {
     /// The subject's first common name, in UTF-8.
     package let commonName: [UInt8]?
     /// The URIs among the subject's alternative names.

@@ -7,26 +7,26 @@ import Glibc
 ///
 /// A file has what a reader sees (`current`), what would be found after a power cut (`durable`), and the writes in
 /// between, in order. A failed sync drops those for good, as kernels do: they stay visible and never become durable.
-public final class SimulatedDisk: Disk, @unchecked Sendable {
+package final class SimulatedDisk: Disk, @unchecked Sendable {
     /// Failures to come, and how slow the disk is. Tests change it as they go.
-    public struct Faults: Sendable {
+    package struct Faults: Sendable {
         /// The next so many syncs fail with EIO.
-        public var failingSyncs = 0
+        package var failingSyncs = 0
         /// The next so many syncs of folders fail with EIO.
-        public var failingFolderSyncs = 0
+        package var failingFolderSyncs = 0
         /// Files that may still be removed before EIO: what stays is what a node leaves that is killed there. Nil: no limit.
-        public var removals: Int?
+        package var removals: Int?
         /// Bytes that may still be written before ENOSPC; nil: no limit.
-        public var bytesFree: Int?
+        package var bytesFree: Int?
         /// Whether large transfers are cut short at random.
-        public var cutsTransfers = true
+        package var cutsTransfers = true
         /// How long a write through the ring takes.
-        public var writeMillis = 0
+        package var writeMillis = 0
         /// How long a sync takes.
-        public var syncMillis = 0
+        package var syncMillis = 0
 
         /// A good disk.
-        public init() {}
+        package init() {}
     }
 
     /// A write, cut or growth that no sync has covered.
@@ -59,7 +59,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// What goes wrong.
-    public var faults = Faults()
+    package var faults = Faults()
     package var missingFeatures: Set<FileFeature> = []
     private var names: [String: Content] = [:]
     private var durableNames: [String: Content] = [:]
@@ -67,19 +67,19 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     private var folders: Set<String> = []
     private var crashes = 0
     /// A new one after each power cut.
-    public var boot: String? { "boot-\(crashes)" }
+    package var boot: String? { "boot-\(crashes)" }
     /// Syncs that succeeded.
-    public private(set) var syncs = 0
+    package private(set) var syncs = 0
     /// Bytes that blocking reads have returned.
     package private(set) var bytesRead = 0
 
     /// An empty disk.
-    public init() {}
+    package init() {}
 
     // MARK: steps that block
 
     /// What a folder holds.
-    public func list(_ folder: String) throws(DiskError) -> [DiskEntry] {
+    package func list(_ folder: String) throws(DiskError) -> [DiskEntry] {
         let prefix = folder + "/"
         let files = names.filter { $0.key.hasPrefix(prefix) && !$0.key.dropFirst(prefix.count).contains("/") }
         guard !files.isEmpty || folders.contains(folder) else { throw DiskError(errno: ENOENT) }
@@ -90,23 +90,23 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// The size of a file.
-    public func size(_ path: String) throws(DiskError) -> Int { try content(path).current.count }
+    package func size(_ path: String) throws(DiskError) -> Int { try content(path).current.count }
 
     /// No time passes here.
-    public func idleSeconds(_ path: String) throws(DiskError) -> Int64 {
+    package func idleSeconds(_ path: String) throws(DiskError) -> Int64 {
         _ = try content(path)
         return 0
     }
 
     /// Bytes of a file.
-    public func read(_ path: String, from offset: Int, count: Int) throws(DiskError) -> [UInt8] {
+    package func read(_ path: String, from offset: Int, count: Int) throws(DiskError) -> [UInt8] {
         let bytes = Array(try content(path).current.dropFirst(offset).prefix(count))
         bytesRead += bytes.count
         return bytes
     }
 
     /// Bytes of a file, into memory that is there.
-    public func read(_ path: String, from offset: Int, into bytes: inout MutableRawSpan) throws(DiskError)
+    package func read(_ path: String, from offset: Int, into bytes: inout MutableRawSpan) throws(DiskError)
         -> Int
     {
         let found = try read(path, from: offset, count: bytes.byteCount)
@@ -116,10 +116,10 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// Makes an empty file, or empties one.
-    public func create(_ path: String) throws(DiskError) { _ = open(path, emptied: true) }
+    package func create(_ path: String) throws(DiskError) { _ = open(path, emptied: true) }
 
     /// Writes a file whole and syncs it.
-    public func write(_ path: String, _ bytes: [UInt8]) throws(DiskError) {
+    package func write(_ path: String, _ bytes: [UInt8]) throws(DiskError) {
         let content = open(path, emptied: true)
         let written = write(bytes, at: 0, to: content)
         guard written == bytes.count else { throw DiskError(errno: ENOSPC) }
@@ -127,7 +127,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// Writes at an offset and makes that durable.
-    public func commit(
+    package func commit(
         _ path: String, _ bytes: [UInt8], at offset: Int, durable: Bool
     ) throws(DiskError) {
         let content = open(path, emptied: false)
@@ -136,7 +136,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// Cuts a file and syncs it.
-    public func truncate(_ path: String, to size: Int) throws(DiskError) {
+    package func truncate(_ path: String, to size: Int) throws(DiskError) {
         try require(.truncation)
         let content = try content(path)
         cut(content, to: size)
@@ -144,7 +144,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// Renames.
-    public func rename(_ path: String, to newPath: String) throws(DiskError) {
+    package func rename(_ path: String, to newPath: String) throws(DiskError) {
         if try content(path).openCount > 0 { try require(.renamingOpenFiles, else: EBUSY) }
         if names[newPath]?.openCount ?? 0 > 0, missingFeatures.contains(.replacingOpenFiles) {
             try remove(newPath)
@@ -156,7 +156,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// Gives a file a second name.
-    public func link(_ path: String, to newPath: String) throws(DiskError) {
+    package func link(_ path: String, to newPath: String) throws(DiskError) {
         try require(.hardLinks, else: EPERM)
         guard names[newPath] == nil else { throw DiskError(errno: EEXIST) }
         let content = try content(path)
@@ -165,7 +165,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// Removes.
-    public func remove(_ path: String) throws(DiskError) {
+    package func remove(_ path: String) throws(DiskError) {
         _ = try content(path)
         if let left = faults.removals {
             guard left > 0 else { throw DiskError(errno: EIO) }
@@ -176,22 +176,22 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
     }
 
     /// Makes a folder; folders are never lost.
-    public func makeFolder(_ path: String) throws(DiskError) { folders.insert(path) }
+    package func makeFolder(_ path: String) throws(DiskError) { folders.insert(path) }
 
     /// Nobody else is there.
-    public func claim(_ folder: String) throws(DiskError) -> FolderClaim {
+    package func claim(_ folder: String) throws(DiskError) -> FolderClaim {
         try require(.locks, else: ENOLCK)
         return FolderClaim()
     }
 
     /// What the faults leave.
-    public func freeBytes(in folder: String) throws(DiskError) -> Int {
+    package func freeBytes(in folder: String) throws(DiskError) -> Int {
         try require(.freeSpace)
         return faults.bytesFree ?? .max
     }
 
     /// Makes the names of a folder durable.
-    public func syncFolder(_ path: String) throws(DiskError) {
+    package func syncFolder(_ path: String) throws(DiskError) {
         if faults.failingSyncs > 0 {
             faults.failingSyncs -= 1
             throw DiskError(errno: EIO)
@@ -211,7 +211,7 @@ public final class SimulatedDisk: Disk, @unchecked Sendable {
 
     /// The machine stops: of what was not synced, a prefix stays, its last write torn, perhaps with zeros where the
     /// file had already grown; or any of its pages, in whatever order the disk took them.
-    public func crash(_ random: inout SimulatedRandom) {
+    package func crash(_ random: inout SimulatedRandom) {
         crashes += 1
         let kept = random.below(nameChanges.count + 1)
         for change in nameChanges.prefix(kept) { keep(change) }

@@ -38,31 +38,31 @@ struct SimulatedFileOperation {
 // The simulated disk through the ring: operations end after a few turns or a set time, in any order.
 extension SimulatedRing {
     /// The world's disk.
-    public var disk: any Disk { world.disk }
+    package var disk: any Disk { world.disk }
 
     /// Opens a file of the world's disk.
-    public mutating func openFile(_ path: String, _ mode: FileMode, isDirect: Bool) -> FileID {
+    package mutating func openFile(_ path: String, _ mode: FileMode, isDirect: Bool) -> FileID {
         let file = nameFile()
         unsafe begin(.open(path, mode), file, tag: 0)
         return file
     }
 
     /// Renames a file of the world's disk.
-    public mutating func renameFile(_ path: String, to newPath: String) -> FileID {
+    package mutating func renameFile(_ path: String, to newPath: String) -> FileID {
         let file = nameFile()
         unsafe begin(.rename(path, newPath), file, tag: 0)
         return file
     }
 
     /// Removes a file of the world's disk.
-    public mutating func removeFile(_ path: String) -> FileID {
+    package mutating func removeFile(_ path: String) -> FileID {
         let file = nameFile()
         begin(.remove(path), file, tag: 0)
         return file
     }
 
     /// Enters the file into the world's list.
-    public mutating func share(_ file: FileID) -> SharedFile? {
+    package mutating func share(_ file: FileID) -> SharedFile? {
         requireOpen(file)
         if openFiles[file]?.shared == nil {
             openFiles[file]?.shared = SharedFile(number: Int32(world.sharedFiles.count))
@@ -72,7 +72,7 @@ extension SimulatedRing {
     }
 
     /// Names a file of the world's list.
-    public mutating func borrow(_ shared: SharedFile) -> FileID {
+    package mutating func borrow(_ shared: SharedFile) -> FileID {
         let (file, handle) = (nameFile(), world.sharedFiles[Int(shared.number)])
         precondition(handle != nil, "a file is borrowed after its ring has closed it")
         openFiles[file] = SimulatedFile(handle: handle, isBorrowed: true)
@@ -94,7 +94,7 @@ extension SimulatedRing {
     }
 
     /// Writes all of the bytes.
-    public mutating func write(
+    package mutating func write(
         _ file: FileID, _ bytes: UnsafeRawBufferPointer, at offset: Int64, tag: UInt16, _ manner: WriteManner
     ) {
         requireOpen(file)
@@ -104,12 +104,12 @@ extension SimulatedRing {
     }
 
     /// Writes at once, sometimes less than asked for.
-    public mutating func writeNow(_ file: FileID, _ bytes: UnsafeRawBufferPointer, at offset: Int64) -> Int {
+    package mutating func writeNow(_ file: FileID, _ bytes: UnsafeRawBufferPointer, at offset: Int64) -> Int {
         writeNow(file, unsafe Array(bytes), at: offset)
     }
 
     /// The same with a piece that is repeated.
-    public mutating func writeNow(
+    package mutating func writeNow(
         _ file: FileID, repeating piece: UnsafeRawBufferPointer, at offset: Int64, upTo end: Int64
     ) -> Int {
         var all: [UInt8] = []
@@ -130,7 +130,7 @@ extension SimulatedRing {
     }
 
     /// Reads what is there.
-    public mutating func read(
+    package mutating func read(
         _ file: FileID, into bytes: UnsafeMutableRawBufferPointer, at offset: Int64, tag: UInt16
     ) {
         requireOpen(file)
@@ -138,55 +138,55 @@ extension SimulatedRing {
     }
 
     /// Syncs; what is written after this call may or may not be covered.
-    public mutating func sync(_ file: FileID, dataOnly: Bool, tag: UInt16) {
+    package mutating func sync(_ file: FileID, dataOnly: Bool, tag: UInt16) {
         requireOpen(file)
         begin(.sync, file, tag: tag, after: world.disk.faults.syncMillis)
     }
 
     /// Makes a file longer.
-    public mutating func allocate(_ file: FileID, upTo end: Int64) {
+    package mutating func allocate(_ file: FileID, upTo end: Int64) {
         requireOpen(file)
         begin(.allocate(Int(end)), file, tag: 0, after: world.disk.faults.writeMillis)
     }
 
     /// Sets space aside.
-    public mutating func reserve(_ file: FileID, _ part: Range<Int64>) {
+    package mutating func reserve(_ file: FileID, _ part: Range<Int64>) {
         requireOpen(file)
         begin(.reserve(Int(part.upperBound)), file, tag: 0, after: world.disk.faults.writeMillis)
     }
 
     /// Sets space aside in this call.
-    public mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 {
+    package mutating func reserveNow(_ file: FileID, _ part: Range<Int64>) -> Int32 {
         requireOpen(file)
         return openFiles[file]?.handle.map { -world.disk.reserve($0, upTo: Int(part.upperBound)) } ?? EBADF
     }
 
     /// Nothing to do: a simulated sync takes as long as the test says.
-    public mutating func beginWriteback(_ file: FileID, from offset: Int64, count: Int64) {
+    package mutating func beginWriteback(_ file: FileID, from offset: Int64, count: Int64) {
         requireOpen(file)
     }
 
     /// Nothing to do: what is simulated has no cache.
-    public mutating func uncache(_ file: FileID, from offset: Int64, count: Int64) { requireOpen(file) }
+    package mutating func uncache(_ file: FileID, from offset: Int64, count: Int64) { requireOpen(file) }
 
     /// Cuts a file.
-    public mutating func cut(_ file: FileID, to length: Int64) {
+    package mutating func cut(_ file: FileID, to length: Int64) {
         requireOpen(file)
         begin(.cut(Int(length)), file, tag: 0)
     }
 
     /// Closes when nothing is under way.
-    public mutating func closeFile(_ file: FileID) {
+    package mutating func closeFile(_ file: FileID) {
         requireOpen(file)
         openFiles[file]?.isClosing = true
         closeFileIfIdle(file)
     }
 
     /// Nothing to do: the simulated disk copies.
-    public mutating func registerFileBuffers(_ regions: [UnsafeRawBufferPointer]) -> Int32 { 0 }
+    package mutating func registerFileBuffers(_ regions: [UnsafeRawBufferPointer]) -> Int32 { 0 }
 
     /// Nothing to do.
-    public mutating func unregisterFileBuffers() {}
+    package mutating func unregisterFileBuffers() {}
 
     private func requireOpen(_ file: FileID) {
         precondition(openFiles[file]?.isClosing == false, "the file is closed")

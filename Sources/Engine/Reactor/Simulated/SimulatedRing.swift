@@ -5,7 +5,7 @@ import Glibc
 /// A turn returns at once; if it had nothing to do, the world's clock has to be moved or a peer has to act.
 /// Recycled buffers are overwritten, so that a loop that reads one too late reads nonsense.
 @safe
-public struct SimulatedRing: RingDriver, ~Copyable {
+package struct SimulatedRing: RingDriver, ~Copyable {
     let world: SimulatedWorld
     let core: Int
     // Unsafe because borrowed out as spans: a reference-counted array could not lend one through `self`.
@@ -19,16 +19,16 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     var freeFiles: [UInt32] = []
 
     /// What the core has asked for.
-    public var coalescing = Coalescing.none
+    package var coalescing = Coalescing.none
 
     /// Nothing is counted here: tests look at the world.
-    public var counters: RingCounters { RingCounters() }
+    package var counters: RingCounters { RingCounters() }
 
     /// What a recycled buffer is filled with.
-    public static var poison: UInt8 { 0xDB }
+    package static var poison: UInt8 { 0xDB }
 
     /// The ring of one core of a world.
-    public init(_ world: SimulatedWorld, core: Int) {
+    package init(_ world: SimulatedWorld, core: Int) {
         precondition(core < world.configuration.cores, "the world has fewer cores")
         self.world = world
         self.core = core
@@ -41,18 +41,18 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     deinit { unsafe memory.deallocate() }
 
     /// How peers name this ring.
-    public var wakeHandle: WakeHandle { WakeHandle(rawValue: Int32(core)) }
+    package var wakeHandle: WakeHandle { WakeHandle(rawValue: Int32(core)) }
 
     /// Until when this core would wait if it had to: what its last turn was given.
-    public var nextDeadline: Instant? { world.cores[core].deadline }
+    package var nextDeadline: Instant? { world.cores[core].deadline }
 
     /// Buffers that the loop holds: 0 between turns in a loop that gives back what it takes.
-    public var buffersOnLoan: Int { onLoan.count }
+    package var buffersOnLoan: Int { onLoan.count }
 
     // MARK: the protocol
 
     /// Takes in what has happened; never waits.
-    public mutating func turn(until deadline: Instant?, into events: inout EventBatch) {
+    package mutating func turn(until deadline: Instant?, into events: inout EventBatch) {
         events.removeAll()
         world.cores[core].deadline = deadline
         world.cores[core].hasTurned = true
@@ -72,29 +72,29 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     }
 
     /// The world's clock.
-    public func now() -> Instant { world.now }
+    package func now() -> Instant { world.now }
 
     /// A simulated core takes no time.
-    public func processorNanos() -> UInt64 { 0 }
+    package func processorNanos() -> UInt64 { 0 }
 
     /// The world's calendar.
-    public func wallClockNanos() -> Int64 { world.wallClockMillis &* 1_000_000 &+ world.wallClockFraction }
+    package func wallClockNanos() -> Int64 { world.wallClockMillis &* 1_000_000 &+ world.wallClockFraction }
 
     /// Accepts what connects to the listener `index`; the descriptor means nothing here.
-    public mutating func listen(on descriptor: Int32, index: Int) {
+    package mutating func listen(on descriptor: Int32, index: Int) {
         world.cores[core].listeners[index] = true
     }
 
     /// Accepts no more there.
-    public mutating func stopListening(index: Int) { world.cores[core].listeners[index] = false }
+    package mutating func stopListening(index: Int) { world.cores[core].listeners[index] = false }
 
     /// Not for descriptors: a simulated connection comes from `SimulatedWorld.connect` or from `release`.
-    public mutating func adopt(_ descriptor: Int32) -> SocketID {
+    package mutating func adopt(_ descriptor: Int32) -> SocketID {
         adopt(world.released.removeValue(forKey: descriptor) ?? SimulatedPeer())
     }
 
     /// Gives up a socket, for another ring of the world.
-    public mutating func release(_ socket: SocketID) -> Int32? {
+    package mutating func release(_ socket: SocketID) -> Int32? {
         let index = open(socket)
         guard let found = world.cores[core].sockets[index], !found.sendPending else { return nil }
         let descriptor = (world.released.keys.min() ?? -1) - 1
@@ -106,7 +106,7 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     }
 
     /// Connects to a peer of the test's, which finds it in `SimulatedWorld.dialled`.
-    public mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID {
+    package mutating func connect(to address: RemoteAddress) throws(RemoteAddress.Failure) -> SocketID {
         let peer = SimulatedPeer()
         let socket = adopt(peer)
         world.cores[core].sockets[Int(socket.slot)]?.connecting = true
@@ -117,7 +117,7 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     /// Lets bytes flow.
 
     /// Stops the flow; one more piece may come.
-    public mutating func pauseReceiving(_ socket: SocketID) {
+    package mutating func pauseReceiving(_ socket: SocketID) {
         let slot = open(socket)
         guard let paused = world.cores[core].sockets[slot], paused.receiving else { return }
         world.cores[core].sockets[slot]?.receiving = false
@@ -125,14 +125,14 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     }
 
     /// Lets bytes flow again.
-    public mutating func startReceiving(_ socket: SocketID) {
+    package mutating func startReceiving(_ socket: SocketID) {
         let slot = open(socket)
         world.cores[core].sockets[slot]?.receiving = true
         world.cores[core].sockets[slot]?.lastPiece = false
     }
 
     /// Receives some of what has arrived; where streams are cut, sometimes nothing.
-    public mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int {
+    package mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int {
         guard let found = world.cores[core].sockets[Int(socket.slot)], found.id == socket, found.receiving,
             !found.closing
         else { return 0 }
@@ -147,7 +147,7 @@ public struct SimulatedRing: RingDriver, ~Copyable {
 
     /// The bytes of a received buffer.
     @_lifetime(borrow self)
-    public func bytes(of buffer: BufferID, count: Int) -> RawSpan {
+    package func bytes(of buffer: BufferID, count: Int) -> RawSpan {
         precondition(onLoan.contains(buffer.rawValue), "the buffer is not on loan")
         precondition(count <= world.configuration.bufferSize, "more bytes than a receive buffer holds")
         let start = unsafe UnsafeRawPointer(memory + Int(buffer.rawValue) * world.configuration.bufferSize)
@@ -155,10 +155,10 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     }
 
     /// Does nothing: a simulated ring has few buffers.
-    public mutating func trim() {}
+    package mutating func trim() {}
 
     /// Gives a buffer back; its bytes are gone.
-    public mutating func recycle(_ buffer: BufferID) {
+    package mutating func recycle(_ buffer: BufferID) {
         precondition(onLoan.remove(buffer.rawValue) != nil, "a receive buffer is given back once")
         let start = unsafe memory + Int(buffer.rawValue) * world.configuration.bufferSize
         _ = unsafe memset(start, Int32(Self.poison), world.configuration.bufferSize)
@@ -167,12 +167,12 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     }
 
     /// Sends; the bytes go as the peer has room for them.
-    public mutating func send(_ socket: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool) {
+    package mutating func send(_ socket: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool) {
         unsafe send(socket, parts: [bytes])
     }
 
     /// The same for several pieces of memory.
-    public mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer]) {
+    package mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer]) {
         let slot = open(socket)
         var bytes: [UInt8] = []
         for index in unsafe parts.indices { unsafe bytes.append(contentsOf: parts[index]) }
@@ -186,29 +186,29 @@ public struct SimulatedRing: RingDriver, ~Copyable {
     }
 
     /// The peer sees the end at once.
-    public mutating func endSending(_ socket: SocketID) {
+    package mutating func endSending(_ socket: SocketID) {
         let slot = open(socket)
         precondition(world.cores[core].sockets[slot]?.sendPending == false, "a send is in flight")
         world.cores[core].sockets[slot]?.peer.sawEnd = true
     }
 
     /// Closes; `.closed` comes in one of the next turns.
-    public mutating func close(_ socket: SocketID) {
+    package mutating func close(_ socket: SocketID) {
         let slot = open(socket)
         world.cores[core].sockets[slot]?.closing = true
         world.cores[core].sockets[slot]?.closeDelay = world.random.below(3)
     }
 
     /// None: calls on it fail as on a closed one.
-    public func descriptor(of socket: SocketID) -> Int32 { -1 }
+    package func descriptor(of socket: SocketID) -> Int32 { -1 }
 
     /// Wakes another core of the world, with the next turn.
-    public mutating func wake(_ peer: WakeHandle) { world.cores[core].wakes.append(peer.rawValue) }
+    package mutating func wake(_ peer: WakeHandle) { world.cores[core].wakes.append(peer.rawValue) }
 
     // MARK: what a turn does
 
     /// See the protocol.
-    public mutating func submit() {
+    package mutating func submit() {
         for peer in world.cores[core].wakes { world.cores[Int(peer)].woken = true }
         world.cores[core].wakes.removeAll()
         for slot in world.cores[core].sends { world.cores[core].sockets[Int(slot)]?.sendSubmitted = true }

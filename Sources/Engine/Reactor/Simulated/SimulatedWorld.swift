@@ -4,39 +4,39 @@
 /// an order of its own, and moves the clock when nobody is runnable. Everything that a real network leaves to
 /// chance is drawn from the seed: where a stream is cut, which socket comes first, how long a close takes. So the
 /// same seed and the same test give the same `trace`.
-public final class SimulatedWorld {
+package final class SimulatedWorld {
     /// The bounds of a simulated machine, small so that tests reach them.
-    public struct Configuration: Sendable {
+    package struct Configuration: Sendable {
         /// Rings.
-        public var cores = 1
+        package var cores = 1
         /// Receive buffers of each ring.
-        public var bufferCount = 16
+        package var bufferCount = 16
         /// Bytes in a receive buffer.
-        public var bufferSize = 4096
+        package var bufferSize = 4096
         /// Whether streams are cut at random; otherwise a buffer is filled as far as there are bytes.
-        public var cutsStreams = true
+        package var cutsStreams = true
 
         /// One core with sixteen buffers of 4 KiB.
-        public init() {}
+        package init() {}
     }
 
     /// The sizes.
-    public let configuration: Configuration
+    package let configuration: Configuration
     /// What the cores' clocks say.
-    public private(set) var now: Instant
+    package private(set) var now: Instant
     /// What the cores' calendars say. Tests may set it back or forward.
-    public var wallClockMillis: Int64
+    package var wallClockMillis: Int64
     /// Nanoseconds of the calendar beyond `wallClockMillis`.
     private(set) var wallClockFraction: Int64 = 0
     /// Chance, for the test too.
-    public var random: SimulatedRandom
+    package var random: SimulatedRandom
     /// FNV-1a over every event and every byte sent, with core and time: equal for equal runs.
-    public private(set) var trace: UInt64 = 0xCBF2_9CE4_8422_2325
+    package private(set) var trace: UInt64 = 0xCBF2_9CE4_8422_2325
 
     /// Whether connections that cores open are refused.
-    public var refusesConnections = false
+    package var refusesConnections = false
     /// What the cores' files are on. It may be handed on to the world after a crash.
-    public let disk: SimulatedDisk
+    package let disk: SimulatedDisk
 
     /// By `SharedFile.number`; nil once the file's own ring has closed it.
     var sharedFiles: [SimulatedDisk.Handle?] = []
@@ -47,7 +47,7 @@ public final class SimulatedWorld {
     var cores: [SimulatedCore]
 
     /// A world at one second past the origin of its clock, on 1 January 2026.
-    public init(
+    package init(
         seed: UInt64, _ configuration: Configuration = Configuration(), disk: SimulatedDisk = SimulatedDisk()
     ) {
         self.disk = disk
@@ -59,14 +59,14 @@ public final class SimulatedWorld {
     }
 
     /// Moves both clocks forward.
-    public func advance(byMillis millis: Int) {
+    package func advance(byMillis millis: Int) {
         precondition(millis >= 0, "time goes forward")
         now = now.advanced(byMillis: UInt64(millis))
         wallClockMillis += Int64(millis)
     }
 
     /// Moves both clocks to `instant`, or nowhere if it has passed; the calendar by whole milliseconds.
-    public func advance(to instant: Instant) {
+    package func advance(to instant: Instant) {
         let nanoseconds = instant.nanoseconds(since: now)
         now = now.advanced(byNanoseconds: nanoseconds)
         wallClockMillis += Int64(nanoseconds / 1_000_000)
@@ -79,12 +79,12 @@ public final class SimulatedWorld {
     }
 
     /// The earliest deadline that a sleeping core waits for.
-    public var nextDeadline: Instant? { cores.compactMap { $0.deadline }.min() }
+    package var nextDeadline: Instant? { cores.compactMap { $0.deadline }.min() }
 
     /// Whether a turn of this core would have something to do: an event, a submission, or its deadline.
     ///
     /// A test that runs only runnable cores finds wake-ups that are lost.
-    public func isRunnable(core: Int) -> Bool {
+    package func isRunnable(core: Int) -> Bool {
         let state = cores[core]
         if !state.hasTurned || state.woken || !state.wakes.isEmpty || !state.sends.isEmpty { return true }
         if let deadline = state.deadline, deadline <= now { return true }
@@ -96,14 +96,14 @@ public final class SimulatedWorld {
     }
 
     /// A connection to a listener of one core.
-    public func connect(core: Int, listener: Int = 0) -> SimulatedPeer {
+    package func connect(core: Int, listener: Int = 0) -> SimulatedPeer {
         let peer = SimulatedPeer()
         cores[core].backlog[listener, default: []].append(peer)
         return peer
     }
 
     /// The connections that a core has opened, in order, with where they were meant to go.
-    public func dialled(core: Int) -> [(address: RemoteAddress, peer: SimulatedPeer)] {
+    package func dialled(core: Int) -> [(address: RemoteAddress, peer: SimulatedPeer)] {
         cores[core].dialled
     }
 

@@ -2,7 +2,7 @@ extension FloatText {
     /// Appends `value` with up to 17 significant digits, as C's `%.17g` writes it.
     ///
     /// Exponents below -4 or above 16 are written out (`1e+17`); infinities are `inf` and `-inf`.
-    public static func append(_ value: Double, to buffer: inout ByteBuffer) {
+    package static func append(_ value: Double, to buffer: inout ByteBuffer) {
         if value.isNaN { return buffer.append("nan") }
         if value.sign == .minus { buffer.append(UInt8(ascii: "-")) }
         if value.isInfinite { return buffer.append("inf") }
@@ -78,7 +78,7 @@ extension FloatText {
     /// Appends `value` rounded to 17 places behind the point, without trailing zeros, never with an exponent.
     ///
     /// This is how INCRBYFLOAT stores a number. The largest takes 4933 digits.
-    public static func appendFixed(_ value: Extended, to buffer: inout ByteBuffer) {
+    package static func appendFixed(_ value: Extended, to buffer: inout ByteBuffer) {
         if value.isNaN { return buffer.append("nan") }
         if value.isInfinite { return buffer.append(value < 0 ? "-inf" : "inf") }
         let (significand, exponent) = parts(value.magnitude)

@@ -1,9 +1,9 @@
 #if arch(x86_64)
     /// The widest floating-point number the processor has: 64 bits of significand on x86-64.
-    public typealias Extended = Float80
+    package typealias Extended = Float80
 #else
     /// The widest floating-point number the processor has.
-    public typealias Extended = Double
+    package typealias Extended = Double
 #endif
 
 /// Floating-point numbers as text.
@@ -11,9 +11,9 @@
 /// Reading accepts what C's strtod and strtold accept, in full and without a leading blank: decimal and hexadecimal,
 /// a leading plus, `inf` and `infinity` in any case. It refuses `nan`, numbers too large to be represented, and
 /// numbers so small that nothing but zero remains.
-public enum FloatText {
+package enum FloatText {
     /// The number that `text` spells.
-    public static func parse(_ text: RawSpan) -> Double? {
+    package static func parse(_ text: RawSpan) -> Double? {
         if let value = ShortDecimal(text)?.double { return value }
         if let value = parseInfinity(text) { return value }
         guard let text = ascii(text), let value = Double(text), isFaithful(value, text) else { return nil }
@@ -21,7 +21,7 @@ public enum FloatText {
     }
 
     /// The number that `text` spells, which must be shorter than 5 KiB.
-    public static func parseExtended(_ text: RawSpan) -> Extended? {
+    package static func parseExtended(_ text: RawSpan) -> Extended? {
         if let value = ShortDecimal(text)?.extended { return value }
         guard text.byteCount < 5 * 1024, let text = ascii(text), let value = Extended(text),
             isFaithful(value, text)

@@ -13,7 +13,7 @@
 /// the one before: what a star takes beyond that leaves less to the others.
 ///
 ///     user:*:20[0-9][0-9]-*.log      │user:│ … │:20??-│ … │.log│
-public struct Glob: Sendable {
+package struct Glob: Sendable {
     private let elements: [GlobElement]
     /// Between stars; one where there is no star.
     private let parts: [Range<Int>]
@@ -24,7 +24,7 @@ public struct Glob: Sendable {
     private var head = (word: 0 as UInt64, end: 0)
 
     /// Reads a pattern.
-    public init(_ pattern: RawSpan, ignoringCase: Bool = false) {
+    package init(_ pattern: RawSpan, ignoringCase: Bool = false) {
         var reader = GlobReader(ignoresCase: ignoringCase)
         reader.read(pattern)
         (elements, parts, classes) = (reader.elements, reader.parts, reader.classes)
@@ -37,7 +37,7 @@ public struct Glob: Sendable {
     }
 
     /// Whether the whole of `text` matches the whole of `pattern`. For more than one text read the pattern once.
-    public static func matches(pattern: RawSpan, text: RawSpan, ignoringCase: Bool = false) -> Bool {
+    package static func matches(pattern: RawSpan, text: RawSpan, ignoringCase: Bool = false) -> Bool {
         if !ignoringCase, let isMatch = matchesDirectly(pattern, text) { return isMatch }
         return Glob(pattern, ignoringCase: ignoringCase).matches(text)
     }
@@ -80,7 +80,7 @@ public struct Glob: Sendable {
     }
 
     /// Whether the whole of `text` matches.
-    public func matches(_ text: RawSpan) -> Bool {
+    package func matches(_ text: RawSpan) -> Bool {
         guard text.byteCount > 0 else { return isEmpty }
         if head.end > 0, text.byteCount < head.end || text.word(at: head.end &- 8) != head.word {
             return false

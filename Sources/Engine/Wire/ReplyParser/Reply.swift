@@ -1,14 +1,14 @@
 /// A reply as a tree of values: for tools and tests, where convenience counts more than allocations.
-public indirect enum Reply: Equatable, Sendable {
+package indirect enum Reply: Equatable, Sendable {
     /// A key and a value.
-    public struct Pair: Equatable, Sendable {
+    package struct Pair: Equatable, Sendable {
         /// The key.
-        public var key: Reply
+        package var key: Reply
         /// The value.
-        public var value: Reply
+        package var value: Reply
 
         /// A key and its value.
-        public init(_ key: Reply, _ value: Reply) {
+        package init(_ key: Reply, _ value: Reply) {
             self.key = key
             self.value = value
         }
@@ -44,7 +44,7 @@ public indirect enum Reply: Equatable, Sendable {
     case attributed([Pair], Reply)
 
     /// The one reply that `bytes` hold from start to end.
-    public init(_ bytes: RawSpan, limits: ReplyParser.Limits = .default) throws(ReplyError) {
+    package init(_ bytes: RawSpan, limits: ReplyParser.Limits = .default) throws(ReplyError) {
         // Found whole first: from here on every element is known to be there, not too deep.
         var parser = ReplyParser(limits: limits)
         switch parser.next(bytes) {

@@ -1,5 +1,5 @@
 /// What kind of reply starts here, by its first byte.
-public enum ReplyKind: UInt8, Sendable {
+package enum ReplyKind: UInt8, Sendable {
     /// `+`
     case status = 0x2B
     /// `-`
@@ -33,7 +33,7 @@ public enum ReplyKind: UInt8, Sendable {
 }
 
 /// Why bytes are not a reply.
-public enum ReplyError: Error, Equatable, Sendable {
+package enum ReplyError: Error, Equatable, Sendable {
     /// The first byte is no kind there is.
     case unknownKind(UInt8)
     /// A count or length is no integer, negative (other than -1 for null), or above the limit.
@@ -49,20 +49,20 @@ public enum ReplyError: Error, Equatable, Sendable {
 }
 
 /// The first element of a reply: a whole scalar, or the header of an aggregate whose elements follow.
-public struct ReplyElement: Equatable, Sendable {
+package struct ReplyElement: Equatable, Sendable {
     /// What it is.
-    public var kind: ReplyKind
+    package var kind: ReplyKind
     /// Where the value's bytes lie, without mark, length and line ends; empty for aggregates and null.
-    public var payload: Range<Int>
+    package var payload: Range<Int>
     /// Replies that follow as parts: two for each pair of a map or an attribute.
-    public var parts: Int
+    package var parts: Int
     /// Whether it stands for nothing: `_`, `$-1`, `*-1`.
-    public var isNull: Bool
+    package var isNull: Bool
     /// Where the element ends.
-    public var end: Int
+    package var end: Int
 
     /// What was found where an element should start.
-    public enum Reading: Equatable, Sendable {
+    package enum Reading: Equatable, Sendable {
         /// It is all there.
         case element(ReplyElement)
         /// More bytes are needed.
@@ -72,7 +72,7 @@ public struct ReplyElement: Equatable, Sendable {
     }
 
     /// Reads the element that starts at `start`.
-    public static func read(_ bytes: RawSpan, at start: Int, limits: ReplyParser.Limits = .default) -> Reading
+    package static func read(_ bytes: RawSpan, at start: Int, limits: ReplyParser.Limits = .default) -> Reading
     {
         var searched = 0
         return read(bytes, at: start, searched: &searched, limits: limits)

@@ -3,23 +3,23 @@
 /// Speaks RESP2 and RESP3, all kinds but the streamed ones, which no server sends. As with `RequestParser` the caller
 /// presents the bytes from the reply's first one on, and again with more behind it when they do not suffice. An
 /// element that is complete is not read again. Depth is bounded, and a claimed count costs nothing.
-public struct ReplyParser: ~Copyable {
+package struct ReplyParser: ~Copyable {
     /// What a reply may cost.
-    public struct Limits: Equatable, Sendable {
+    @usableFromInline package struct Limits: Equatable, Sendable {
         /// Bytes of one bulk.
-        public var maxBulkLength: Int64
+        package var maxBulkLength: Int64
         /// Elements of one aggregate; pairs of a map.
-        public var maxCount: Int64
+        package var maxCount: Int64
         /// Bytes of one line.
-        public var maxLineLength: Int
+        package var maxLineLength: Int
         /// Aggregates within aggregates.
-        public var maxDepth: Int
+        package var maxDepth: Int
 
         /// Wide enough for anything redis-server says.
-        public static let `default` = Limits()
+        package static let `default` = Limits()
 
         /// The usual limits, but for what is given.
-        public init(
+        package init(
             maxBulkLength: Int64 = 1 << 32, maxCount: Int64 = 1 << 32, maxLineLength: Int = 1 << 20,
             maxDepth: Int = 64
         ) {
@@ -32,7 +32,7 @@ public struct ReplyParser: ~Copyable {
     }
 
     /// What the bytes presented turned out to be.
-    public enum Outcome: Equatable, Sendable {
+    package enum Outcome: Equatable, Sendable {
         /// A reply of `length` bytes, attributes in front included. `kind` is its own, not that of an attribute.
         case reply(kind: ReplyKind, length: Int)
         /// The reply goes on: call again with the same start and more bytes.
@@ -49,10 +49,10 @@ public struct ReplyParser: ~Copyable {
     private var remaining: [Int] = [1]
 
     /// A parser at the start of a reply.
-    public init(limits: Limits = .default) { self.limits = limits }
+    package init(limits: Limits = .default) { self.limits = limits }
 
     /// Forgets a reply seen in part.
-    public mutating func reset() {
+    package mutating func reset() {
         position = 0
         searched = 0
         kind = nil
@@ -61,7 +61,7 @@ public struct ReplyParser: ~Copyable {
     }
 
     /// Looks for one reply at the start of `bytes`.
-    public mutating func next(_ bytes: RawSpan) -> Outcome {
+    package mutating func next(_ bytes: RawSpan) -> Outcome {
         while true {
             switch ReplyElement.read(bytes, at: position, searched: &searched, limits: limits) {
             case .incomplete: return .incomplete

@@ -2,7 +2,7 @@
 
 extension ReplyWriter {
     /// A floating-point number in its shortest form; in RESP2 a bulk.
-    public mutating func double(_ value: Double) {
+    package mutating func double(_ value: Double) {
         guard buffer.count <= limit else { return exceedLimit() }
         number { FloatText.appendShortest(value, to: &$0) }
     }
@@ -44,7 +44,7 @@ extension ReplyWriter {
     }
 
     /// True or false; in RESP2 1 or 0.
-    public mutating func boolean(_ value: Bool) {
+    package mutating func boolean(_ value: Bool) {
         if version == .v2 {
             integer(value ? 1 : 0)
         } else {
@@ -53,12 +53,12 @@ extension ReplyWriter {
     }
 
     /// Text to be shown as it is; `format` is three letters, `txt` or `mkd`. In RESP2 a bulk without the format.
-    public mutating func verbatim(_ text: String, format: StaticString = "txt") {
+    package mutating func verbatim(_ text: String, format: StaticString = "txt") {
         verbatim(text.utf8.span.raw, format: format)
     }
 
     /// Text to be shown as it is; `format` is three letters, `txt` or `mkd`. In RESP2 a bulk without the format.
-    public mutating func verbatim(_ text: RawSpan, format: StaticString = "txt") {
+    package mutating func verbatim(_ text: RawSpan, format: StaticString = "txt") {
         precondition(format.utf8CodeUnitCount == 3, "a verbatim format has three letters")
         if version == .v2 { return bulk(text) }
         guard buffer.count &+ text.byteCount <= limit else { return exceedLimit() }
@@ -70,7 +70,7 @@ extension ReplyWriter {
     }
 
     /// An integer of any size, as decimal text; in RESP2 a bulk.
-    public mutating func bigNumber(_ digits: RawSpan) {
+    package mutating func bigNumber(_ digits: RawSpan) {
         if version == .v2 { return bulk(digits) }
         guard buffer.count &+ digits.byteCount <= limit else { return exceedLimit() }
         buffer.append(UInt8(ascii: "("))
@@ -79,5 +79,5 @@ extension ReplyWriter {
     }
 
     /// An integer of any size, as decimal text; in RESP2 a bulk.
-    public mutating func bigNumber(_ digits: String) { bigNumber(digits.utf8.span.raw) }
+    package mutating func bigNumber(_ digits: String) { bigNumber(digits.utf8.span.raw) }
 }

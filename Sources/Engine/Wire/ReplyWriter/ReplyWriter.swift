@@ -1,5 +1,5 @@
 /// Which dialect a client asked for with HELLO.
-public enum RESPVersion: UInt8, Sendable {
+@usableFromInline package enum RESPVersion: UInt8, Sendable {
     /// Strings, errors, integers, bulks, arrays.
     case v2 = 2
     /// All of that plus maps, sets, pushes, doubles, booleans, verbatim strings, big numbers, null.
@@ -18,16 +18,16 @@ package enum ReplyFraming: UInt8, Sendable {
 ///
 /// Belongs to a connection, or to a core that gathers replies for one. Nothing is checked about how replies
 /// nest: after `array(2)` two replies must follow.
-public struct ReplyWriter: ~Copyable {
+@usableFromInline package struct ReplyWriter: ~Copyable {
     /// What has been written.
-    public var buffer: ByteBuffer
+    @usableFromInline package var buffer: ByteBuffer
     /// Strings, large numbers and `raw` bytes that would grow `buffer` beyond this many bytes are left out, and so are all later
     /// ones. Whoever sets a limit must check `isOverLimit` and discard the incomplete reply.
     @usableFromInline package var limit = Int.max
     /// What a command that cannot answer yet has left in place of a reply. Whoever allows that takes it out after the command.
     @usableFromInline package var deferral: AnyObject?
     /// The dialect to write in.
-    public var version: RESPVersion
+    @usableFromInline package var version: RESPVersion
     /// An offer to the next command. One that takes it up sets it back to `resp`.
     @usableFromInline package var framing = ReplyFraming.resp
 
@@ -38,12 +38,12 @@ public struct ReplyWriter: ~Copyable {
     package mutating func exceedLimit() { limit = -1 }
 
     /// A writer into an empty buffer.
-    public init(version: RESPVersion = .v2) {
+    package init(version: RESPVersion = .v2) {
         self.init(buffer: ByteBuffer(), version: version)
     }
 
     /// A writer that goes on behind the bytes of `buffer`.
-    public init(buffer: consuming ByteBuffer, version: RESPVersion) {
+    package init(buffer: consuming ByteBuffer, version: RESPVersion) {
         self.buffer = buffer
         self.version = version
     }
@@ -51,16 +51,16 @@ public struct ReplyWriter: ~Copyable {
     // MARK: Simple replies
 
     /// `+OK`
-    @inlinable public mutating func ok() { buffer.append(word: 0x0A0D_4B4F_2B, length: 5) }
+    @inlinable package mutating func ok() { buffer.append(word: 0x0A0D_4B4F_2B, length: 5) }
 
     /// `+QUEUED`
-    public mutating func queued() { buffer.append("+QUEUED\r\n") }
+    package mutating func queued() { buffer.append("+QUEUED\r\n") }
 
     /// `+PONG`
-    @inlinable public mutating func pong() { buffer.append(word: 0x0A_0D47_4E4F_502B, length: 7) }
+    @inlinable package mutating func pong() { buffer.append(word: 0x0A_0D47_4E4F_502B, length: 7) }
 
     /// No value: `$-1` in RESP2, `_` in RESP3.
-    @inlinable public mutating func null() {
+    @inlinable package mutating func null() {
         if version == .v2 {
             buffer.append(word: 0x0A0D_312D_24, length: 5)
         } else {
@@ -69,7 +69,7 @@ public struct ReplyWriter: ~Copyable {
     }
 
     /// No array: `*-1` in RESP2, `_` in RESP3.
-    @inlinable public mutating func nullArray() {
+    @inlinable package mutating func nullArray() {
         if version == .v2 {
             buffer.append(word: 0x0A0D_312D_2A, length: 5)
         } else {
@@ -78,39 +78,39 @@ public struct ReplyWriter: ~Copyable {
     }
 
     /// An integer.
-    @inlinable public mutating func integer(_ value: Int) { header(UInt8(ascii: ":"), value) }
+    @inlinable package mutating func integer(_ value: Int) { header(UInt8(ascii: ":"), value) }
 
     /// An integer.
-    @inlinable public mutating func integer(_ value: Int64) { header(UInt8(ascii: ":"), Int(value)) }
+    @inlinable package mutating func integer(_ value: Int64) { header(UInt8(ascii: ":"), Int(value)) }
 
     /// A status without line breaks, such as `OK`.
-    public mutating func simple(_ text: StaticString) {
+    package mutating func simple(_ text: StaticString) {
         buffer.append(UInt8(ascii: "+"))
         buffer.append(text)
         endLine()
     }
 
     /// A status; a line break in it becomes a space.
-    public mutating func status(_ text: String) {
+    package mutating func status(_ text: String) {
         line(UInt8(ascii: "+"), text.utf8.span.raw)
     }
 
     // MARK: Errors
 
     /// An error: the code word and the text, without line breaks, such as `ERR no such key`.
-    public mutating func error(_ text: StaticString) {
+    package mutating func error(_ text: StaticString) {
         buffer.append(UInt8(ascii: "-"))
         buffer.append(text)
         endLine()
     }
 
     /// An error: the code word and the text. Line breaks at its ends are dropped, others become spaces.
-    public mutating func error(_ text: String) {
+    package mutating func error(_ text: String) {
         error(text.utf8.span.raw)
     }
 
     /// An error of any bytes. Line breaks at its ends are dropped, others become spaces.
-    public mutating func error(_ text: RawSpan) {
+    package mutating func error(_ text: RawSpan) {
         var start = 0
         var end = text.byteCount
         while start < end, breaksLine(text.byte(at: start)) { start += 1 }
@@ -119,7 +119,7 @@ public struct ReplyWriter: ~Copyable {
     }
 
     /// The answer to a broken request.
-    public mutating func error(_ failure: ProtocolError) {
+    package mutating func error(_ failure: ProtocolError) {
         buffer.append("-ERR ")
         failure.appendText(to: &buffer)
         endLine()
@@ -144,7 +144,7 @@ public struct ReplyWriter: ~Copyable {
     // MARK: Bulks
 
     /// A string of any bytes: one reservation, one copy.
-    public mutating func bulk(_ bytes: RawSpan) {
+    package mutating func bulk(_ bytes: RawSpan) {
         let length = bytes.byteCount
         guard buffer.count &+ length <= limit else { return exceedLimit() }
         guard length < 100_000 else { return longBulk(bytes) }
@@ -165,7 +165,7 @@ public struct ReplyWriter: ~Copyable {
     }
 
     /// A string that is a literal.
-    public mutating func bulk(_ text: StaticString) {
+    package mutating func bulk(_ text: StaticString) {
         guard buffer.count <= limit else { return exceedLimit() }
         header(UInt8(ascii: "$"), text.utf8CodeUnitCount)
         buffer.append(text)
@@ -173,10 +173,10 @@ public struct ReplyWriter: ~Copyable {
     }
 
     /// A string that is text.
-    public mutating func bulk(_ text: String) { bulk(text.utf8.span.raw) }
+    package mutating func bulk(_ text: String) { bulk(text.utf8.span.raw) }
 
     /// An integer as a string.
-    public mutating func bulk(integer value: Int64) {
+    package mutating func bulk(integer value: Int64) {
         guard buffer.count <= limit else { return exceedLimit() }
         header(UInt8(ascii: "$"), Decimal.length(value))
         Decimal.append(value, to: &buffer)
@@ -184,7 +184,7 @@ public struct ReplyWriter: ~Copyable {
     }
 
     /// Replies written elsewhere, as they are.
-    public mutating func raw(_ bytes: RawSpan) {
+    package mutating func raw(_ bytes: RawSpan) {
         guard buffer.count &+ bytes.byteCount <= limit else { return exceedLimit() }
         buffer.append(bytes)
     }

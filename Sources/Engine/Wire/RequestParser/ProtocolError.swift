@@ -1,5 +1,5 @@
 /// What is wrong with a request. The connection is answered with it, then closed.
-public enum ProtocolError: Error, Equatable, Sendable {
+package enum ProtocolError: Error, Equatable, Sendable {
     /// `*n` is no integer, or more than Int32.max.
     case invalidMultibulkLength
     /// `*n` with more than ten arguments, from someone who has not authenticated.
@@ -38,7 +38,7 @@ public enum ProtocolError: Error, Equatable, Sendable {
     }
 
     /// Appends the text behind `ERR `, without a line end: bytes, since the byte quoted may be any.
-    public func appendText(to buffer: inout ByteBuffer) {
+    package func appendText(to buffer: inout ByteBuffer) {
         buffer.append(text)
         guard case .expectedDollar(let byte) = self else { return }
         let breaksLine = byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n")

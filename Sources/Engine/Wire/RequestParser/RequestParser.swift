@@ -13,25 +13,25 @@
 /// received (an argument costs an eight-byte range and takes at least five bytes on the wire), and nothing traps.
 ///
 /// Like redis-server it skips the two bytes behind a bulk and the one behind a CR unseen, whatever they are.
-public struct RequestParser: ~Copyable, Sendable {
+@usableFromInline package struct RequestParser: ~Copyable, Sendable {
     /// What a request may cost.
-    public struct Limits: Equatable, Sendable {
+    @usableFromInline package struct Limits: Equatable, Sendable {
         /// Bytes of one argument; what redis.conf calls proto-max-bulk-len.
-        public var maxBulkLength: Int
+        @usableFromInline package var maxBulkLength: Int
         /// Bytes of an inline request, or of the line with a count or a length.
-        public var maxInlineLength: Int
+        package var maxInlineLength: Int
         /// Bytes of a whole request; at most UInt32.max, since ranges are 32 bits wide.
-        public var maxRequestLength: Int
+        @usableFromInline package var maxRequestLength: Int
         /// Whether the client has authenticated, if it must. If not: ten arguments of 16 KiB.
-        public var isAuthenticated: Bool
+        @usableFromInline package var isAuthenticated: Bool
 
         /// Limits for a client that may send commands.
-        public static let `default` = Limits()
+        package static let `default` = Limits()
         /// Limits for a client that has yet to authenticate.
-        public static let unauthenticated = Limits(isAuthenticated: false)
+        package static let unauthenticated = Limits(isAuthenticated: false)
 
         /// The usual limits, but for what is given.
-        public init(
+        package init(
             maxBulkLength: Int = 512 << 20, maxInlineLength: Int = 64 << 10,
             maxRequestLength: Int = Int(UInt32.max), isAuthenticated: Bool = true
         ) {
@@ -46,7 +46,7 @@ public struct RequestParser: ~Copyable, Sendable {
     }
 
     /// What the bytes presented turned out to be.
-    public enum Outcome: Equatable, Sendable {
+    package enum Outcome: Equatable, Sendable {
         /// A request of `length` bytes. Its arguments' ranges, from its first byte, were appended.
         /// If none was appended there is nothing to do (`*0`, `*-1`, an empty line).
         case request(length: Int)
@@ -77,13 +77,13 @@ public struct RequestParser: ~Copyable, Sendable {
     var wordRanges: [ArgumentRange] = []
 
     /// The latest inline request as an array of bulks; holds until the next call of `next`.
-    public var inlineForm = ByteBuffer()
+    package var inlineForm = ByteBuffer()
 
     /// A parser at the start of a request.
-    public init() {}
+    package init() {}
 
     /// Whether a request has been seen in part.
-    public var isAmidRequest: Bool { progress.position | progress.searched != 0 }
+    package var isAmidRequest: Bool { progress.position | progress.searched != 0 }
 
     /// The length of the argument whose bytes are awaited; negative if there is none.
     package var awaitedLength: Int { progress.bulk }
@@ -94,7 +94,7 @@ public struct RequestParser: ~Copyable, Sendable {
     }
 
     /// Looks for one request at the start of `bytes`.
-    public mutating func next(
+    package mutating func next(
         _ bytes: RawSpan, limits: Limits, appendingTo ranges: inout [ArgumentRange]
     ) -> Outcome {
         guard bytes.byteCount > 0 else { return .incomplete }
@@ -136,7 +136,7 @@ public struct RequestParser: ~Copyable, Sendable {
     }
 
     /// Forgets a request seen in part.
-    public mutating func reset() {
+    package mutating func reset() {
         progress = Progress()
         pending.removeAll(keepingCapacity: pending.capacity <= 64)
     }

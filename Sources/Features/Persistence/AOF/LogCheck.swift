@@ -5,7 +5,7 @@ import Reactor
 import Wire
 
 /// `coronet check aof`: checks an AOF, reports what it found, and with `--fix` truncates files at the damage.
-public struct LogCheck: FileCheck {
+package struct LogCheck: FileCheck {
     private let files: [LogReport.File]
     private let report: LogReport?
     /// The check of the base file's RDB data; nil if it has none.
@@ -17,7 +17,7 @@ public struct LogCheck: FileCheck {
     private let isInUse: Bool
 
     /// Advice for the user: the command that repairs the AOF, or why it cannot be repaired.
-    public var remedy: String {
+    package var remedy: String {
         if isInUse { return "stop the node and check again: coronet check aof \(path)" }
         return loss ?? "to truncate at the damage: coronet check aof \(path) --fix"
     }
@@ -34,7 +34,7 @@ public struct LogCheck: FileCheck {
 
     /// Checks an AOF, given the path of its manifest, its directory or a single file. Throws a message for the user if there is
     /// nothing to check.
-    public init(_ given: String) throws(CheckFailure) {
+    package init(_ given: String) throws(CheckFailure) {
         let path = try Self.manifest(in: given) ?? given
         self.path = path
         do throws(DiskError) {
@@ -94,19 +94,19 @@ public struct LogCheck: FileCheck {
     }
 
     /// Whether the AOF is undamaged. A torn tail counts as damage.
-    public var isWhole: Bool {
+    package var isWhole: Bool {
         if let report, report.findings.log != .listed { return false }
         return base?.isWhole != false && files.allSatisfy { $0.error == nil && $0.finding?.isWhole != false }
     }
 
     /// Describes values in the base file that this version does not support; nil if there are none.
-    public var obstacle: String? { base?.obstacle }
+    package var obstacle: String? { base?.obstacle }
 
     package var trial: TrialLoad? { isInUse ? nil : TrialLoad(files) }
     package var verdict: String { "valid" }
 
     /// What was found, line by line.
-    public var lines: [String] {
+    package var lines: [String] {
         var lines =
             isInUse ? ["a running node is using this AOF: unfinished writes may look like damage"] : []
         lines += files.map(Self.line)
@@ -137,7 +137,7 @@ public struct LogCheck: FileCheck {
 
     /// Truncates each damaged file after the last complete batch before the damage, and keeps the original beside it as a backup.
     /// Returns the lines that report what was done.
-    public func fix() throws(CheckFailure) -> [String] {
+    package func fix() throws(CheckFailure) -> [String] {
         if isWhole { return ["nothing to repair"] }
         if let loss { throw CheckFailure(text: loss) }
         let claim = try keepNodesOut()

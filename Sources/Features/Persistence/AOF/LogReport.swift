@@ -4,33 +4,33 @@ import Reactor
 import Wire
 
 /// What a start, or `coronet check aof`, has found in the AOF's files: the details behind `RecoveryFindings`, and the problems to report.
-public struct LogReport: Sendable {
+package struct LogReport: Sendable {
     /// One file of the manifest.
-    public struct File: Sendable {
+    package struct File: Sendable {
         /// The file's entry in the manifest.
-        public let listed: LogManifest.File
+        package let listed: LogManifest.File
         /// Its path.
-        public let path: String
+        package let path: String
         /// The file's size in bytes.
-        public var size = 0
+        package var size = 0
         /// The offset at which records follow an RDB preamble; 0 if the file has no preamble, or is all RDB data.
-        public var recordsStart = 0
+        package var recordsStart = 0
         /// The offset at which the file's RDB data ends; nil if it has none.
-        public var snapshotEnd: Int? { recordsStart > 0 ? recordsStart : finding == nil ? size : nil }
+        package var snapshotEnd: Int? { recordsStart > 0 ? recordsStart : finding == nil ? size : nil }
         /// The result of checking the records; nil for a base file in RDB format, which the RDB reader checks.
-        public var finding: LogInspection.Finding?
+        package var finding: LogInspection.Finding?
         /// The number of complete records.
-        public var records = 0
+        package var records = 0
         /// The offset at which the last complete record ends, whether or not the checksums match.
         var recordsEnd = 0
         /// Whether it has checksums.
-        public var hasSums = false
+        package var hasSums = false
         /// Whether one checksum covers the whole file, as in a base file of commands.
         var hasOneSum = false
         /// The same core wrote no later file, so an incomplete last record can be a torn tail from a crash rather than corruption.
-        public var mayEndTorn = false
+        package var mayEndTorn = false
         /// Why it could not be read.
-        public var error: DiskError?
+        package var error: DiskError?
 
         /// Whether this file may have been written before `earlier`, which the manifest lists first, was complete. If so, data in
         /// this file does not make a torn tail of `earlier` corruption. That applies to the per-core files of earlier versions: to
@@ -44,19 +44,19 @@ public struct LogReport: Sendable {
     }
 
     /// The input to the recovery table, which decides how the node starts.
-    public var findings: RecoveryFindings
+    package var findings: RecoveryFindings
     /// The manifest, if there is a good one.
-    public var manifest = LogManifest()
+    package var manifest = LogManifest()
     /// The manifest's files, in order.
-    public var files: [File] = []
+    package var files: [File] = []
     /// AOF files in the directory that the manifest does not list.
-    public var unlisted: [String] = []
+    package var unlisted: [String] = []
     /// What is wrong, in sentences.
-    public var problems: [String] = []
+    package var problems: [String] = []
 }
 
 /// Checks an AOF's files without changing them.
-public struct LogInspector {
+package struct LogInspector {
     package let folder: String
     package let names: LogNames
     /// The path of a single-file AOF (before Redis 7), if there is one.
@@ -66,7 +66,7 @@ public struct LogInspector {
     private let logger: Logger?
 
     /// Prepares to check the AOF in `folder`.
-    public init(
+    package init(
         folder: String, names: LogNames, singlePath: String, disk: any Disk, logger: Logger? = nil
     ) {
         self.folder = folder
@@ -77,7 +77,7 @@ public struct LogInspector {
     }
 
     /// Checks the manifest and the files that it lists. Reads every incremental file in full.
-    public func inspect(
+    package func inspect(
         wantsLog: Bool, loadsTruncated: Bool, snapshot: RecoveryFindings.Snapshot
     ) -> LogReport {
         var report = LogReport(

@@ -4,14 +4,14 @@ import Reactor
 import Wire
 
 /// What `coronet check rdb` does: looks through a snapshot file, says what it found, and on demand keeps what is whole.
-public struct SnapshotCheck: FileCheck {
+package struct SnapshotCheck: FileCheck {
     private let path: String
     /// Bytes of the file, or of its beginning, that are looked at.
     private let size: Int
     private let report: RDBCheck.Report
 
     /// Nothing is wrong, or nothing in it can be read.
-    public var isWhole: Bool { report.isWhole || stranger != nil }
+    package var isWhole: Bool { report.isWhole || stranger != nil }
 
     /// It is damaged, and nothing of it can be kept.
     package var isLost: Bool { !isWhole && !isLog && report.wholeParts.isEmpty }
@@ -24,7 +24,7 @@ public struct SnapshotCheck: FileCheck {
     }
 
     /// Another kind of file; values of types that are not supported, and what there is beside keys.
-    public var obstacle: String? {
+    package var obstacle: String? {
         if let stranger { return "this version of Coronet cannot load it: \(stranger.sentence)" }
         let types = report.types.keys.filter { !RDB.holds(type: $0) }.sorted()
         let held =
@@ -40,14 +40,14 @@ public struct SnapshotCheck: FileCheck {
     private static func name(ofType type: UInt8) -> String { RDB.typeName(type) ?? "type \(type)" }
 
     /// The command that repairs it, and what that does.
-    public var remedy: String {
+    package var remedy: String {
         if isLog { return "it holds commands, so it is an append-only file: coronet check aof \(path)" }
         if isLost { return "it contains no valid data: restore it from a backup" }
         return "to keep the valid entries: coronet check rdb \(path) --fix"
     }
 
     /// Looks through a file, or its beginning: what follows `end` stays as it is. Throws a sentence where it cannot be read.
-    public init(_ path: String, upTo end: Int? = nil) throws(CheckFailure) {
+    package init(_ path: String, upTo end: Int? = nil) throws(CheckFailure) {
         self.path = path
         let disk = SystemDisk()
         do throws(DiskError) {
@@ -72,7 +72,7 @@ public struct SnapshotCheck: FileCheck {
     }
 
     /// What was found, line by line.
-    public var lines: [String] {
+    package var lines: [String] {
         var lines = ["\(path): \(size) bytes"]
         guard report.version > 0 else { return lines }
         lines.append("version \(report.version)")
@@ -114,7 +114,7 @@ public struct SnapshotCheck: FileCheck {
     }
 
     /// Writes what is whole in the place of the file, which is kept beside it. Says what it did.
-    public func fix() throws(CheckFailure) -> [String] {
+    package func fix() throws(CheckFailure) -> [String] {
         if isWhole { return ["nothing to repair"] }
         if isLog { throw CheckFailure(text: "\(path): nothing has been changed: \(remedy)") }
         guard !isLost else {

@@ -10,7 +10,7 @@ import Synchronization
 /// sleeps at the other end of a pipe fills the queue, and lines beyond it are counted and dropped.
 ///
 /// Critical lines, which mostly say why a node does not start, go to standard error too where the log is a file.
-public final class LogSink: Sendable {
+package final class LogSink: Sendable {
     /// Bytes of lines that may wait. What does not fit is dropped and counted.
     static let queueBytesMax = 1 << 20
 
@@ -31,7 +31,7 @@ public final class LogSink: Sendable {
     private let isFile: Bool
 
     /// Opens the file (empty: standard output) and starts the writer. Fails with the operating system's words.
-    public init(path: String, format: Settings.LogFormat, level: Settings.LogLevel) throws(ConfigFiles
+    package init(path: String, format: Settings.LogFormat, level: Settings.LogLevel) throws(ConfigFiles
         .Refusal)
     {
         self.format = format
@@ -52,7 +52,7 @@ public final class LogSink: Sendable {
     }
 
     /// The least level that is worth a line, for all loggers at once: CONFIG SET loglevel changes it.
-    public var level: Settings.LogLevel {
+    package var level: Settings.LogLevel {
         get { Settings.LogLevel.allCases[levelIndex.load(ordering: .relaxed)] }
         set { levelIndex.store(LogSink.index(of: newValue), ordering: .relaxed) }
     }
@@ -62,13 +62,13 @@ public final class LogSink: Sendable {
     }
 
     /// Opens the file anew before the next line (SIGHUP).
-    public func reopen() {
+    package func reopen() {
         queue.withLock { $0.wantsReopen = true }
         wake()
     }
 
     /// Waits until what was logged so far is written, a second at most: before the process ends.
-    public func flush() {
+    package func flush() {
         for _ in 0..<1000 {
             if hasDrained { return }
             usleep(1000)

@@ -4,23 +4,23 @@ import Reactor
 
 /// Coronet's side of swift-log. The handler is a small value around a shared sink; a core's logger carries the
 /// metadata `core`.
-public struct NodeLogHandler: LogHandler {
+package struct NodeLogHandler: LogHandler {
     private let sink: LogSink
     private var ownLevel: Logger.Level?
     /// Printed with every line; `core` first.
-    public var metadata: Logger.Metadata = [:]
+    package var metadata: Logger.Metadata = [:]
 
     /// A handler that writes to the sink, at the sink's level.
-    public init(_ sink: LogSink) { self.sink = sink }
+    package init(_ sink: LogSink) { self.sink = sink }
 
     /// The sink's level, unless this logger was given one of its own.
-    public var logLevel: Logger.Level {
+    package var logLevel: Logger.Level {
         get { ownLevel ?? NodeLogHandler.level(for: sink.level) }
         set { ownLevel = newValue }
     }
 
     /// One entry of the metadata.
-    public subscript(metadataKey key: String) -> Logger.Metadata.Value? {
+    package subscript(metadataKey key: String) -> Logger.Metadata.Value? {
         get { metadata[key] }
         set { metadata[key] = newValue }
     }
@@ -37,7 +37,7 @@ public struct NodeLogHandler: LogHandler {
     }
 
     /// Formats the line and queues it.
-    public func log(event: LogEvent) {
+    package func log(event: LogEvent) {
         guard sink.level != .nothing else {
             // Only the reason for a failed start or stop gets here. Without it the operator would have just an exit code.
             return LogSink.writeToStandardError("coronet: \(event.message)\n")
@@ -56,7 +56,7 @@ extension LogSink {
     /// A logger that writes here.
     ///
     /// - Parameter core: The core whose logger it is; nil outside of the cores.
-    public func logger(core: Int? = nil) -> Logger {
+    package func logger(core: Int? = nil) -> Logger {
         var logger = Logger(label: "coronet") { _ in NodeLogHandler(self) }
         if let core { logger[metadataKey: "core"] = "\(core)" }
         return logger

@@ -1,30 +1,30 @@
 /// The five lines a node logs when it is ready. A pure function of what was found.
-public struct Banner: Sendable {
+package struct Banner: Sendable {
     /// `0.1.0`.
-    public var version: String
+    package var version: String
     /// `uname -r`.
-    public var kernel: String
+    package var kernel: String
     /// The ring's features in words, from the ring itself.
-    public var ringFeatures: String
+    package var ringFeatures: String
     /// One entry a core: its CPU and that CPU's NUMA node.
-    public var cores: [(cpu: Int, numaNode: Int)]
+    package var cores: [(cpu: Int, numaNode: Int)]
     /// Bytes of the machine's memory.
-    public var machineBytes: UInt64
+    package var machineBytes: UInt64
     /// `maxmemory`.
-    public var maxMemoryBytes: UInt64
+    package var maxMemoryBytes: UInt64
     /// Whether huge pages were asked for.
-    public var hugePages: Bool
+    package var hugePages: Bool
     /// Where it listens: `127.0.0.1:6379`, `/run/coronet.sock`.
-    public var endpoints: [String]
+    package var endpoints: [String]
     /// The cores' own ports; empty when they have none.
-    public var corePorts: [UInt16]
+    package var corePorts: [UInt16]
     /// This process.
-    public var processID: Int32
+    package var processID: Int32
     /// `io_uring` or `epoll`.
     package var backend: String
 
     /// The facts, all at once.
-    public init(
+    package init(
         version: String, kernel: String, ringFeatures: String, cores: [(cpu: Int, numaNode: Int)],
         machineBytes: UInt64, maxMemoryBytes: UInt64, hugePages: Bool, endpoints: [String],
         corePorts: [UInt16],
@@ -44,7 +44,7 @@ public struct Banner: Sendable {
     }
 
     /// Version; kernel and ring; cores and NUMA nodes; memory; ports.
-    public var lines: [String] {
+    package var lines: [String] {
         let nodes = Set(cores.map(\.numaNode)).count
         let cpus = cores.map { String($0.cpu) }.joined(separator: ",")
         let limit = maxMemoryBytes == 0 ? "no maxmemory" : "maxmemory \(Banner.size(maxMemoryBytes))"
@@ -63,7 +63,7 @@ public struct Banner: Sendable {
     }
 
     /// Rounded down to a tenth: 23.4 GiB.
-    public static func size(_ bytes: UInt64) -> String {
+    package static func size(_ bytes: UInt64) -> String {
         for (unit, shift) in [("GiB", 30), ("MiB", 20), ("KiB", 10)] as [(String, UInt64)]
         where bytes >> shift > 0 {
             let tenths = (bytes >> shift) * 10 + ((bytes & ((1 << shift) - 1)) * 10) >> shift

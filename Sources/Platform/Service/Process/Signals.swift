@@ -5,9 +5,9 @@ import Reactor
 ///
 /// Order matters: `block()` comes first in main, before any thread starts, since threads inherit the mask. Then the
 /// cores start, and main sits in `next()` until it is told to stop.
-public enum Signals {
+package enum Signals {
     /// What somebody wants.
-    public enum Request: Sendable, Equatable {
+    package enum Request: Sendable, Equatable {
         /// SIGTERM, or SIGINT: finish what is in flight, then exit 0.
         case stop(isInterrupt: Bool)
         /// SIGHUP: open the log file anew.
@@ -20,7 +20,7 @@ public enum Signals {
 
     /// Blocks the signals of `next()` in this thread and those it starts, and ignores SIGPIPE: a peer that is gone
     /// is an error of one send, not of the process.
-    public static func block() {
+    package static func block() {
         signal(SIGPIPE, SIG_IGN)
         // The limit of a file's size is an error of one write.
         signal(SIGXFSZ, SIG_IGN)
@@ -30,7 +30,7 @@ public enum Signals {
     }
 
     /// Waits for the next request, for so many nanoseconds at most. Main thread only.
-    public static func next(withinNanos limit: UInt64? = nil) -> Request {
+    package static func next(withinNanos limit: UInt64? = nil) -> Request {
         var set = waitedFor()
         // A stop of the process interrupts the wait, which must not begin anew.
         let end = limit.map(SystemClock.monotonic.advanced(byNanoseconds:))
@@ -54,7 +54,7 @@ public enum Signals {
     }
 
     /// Called by a core that has ended: wakes main out of `next()`.
-    public static func reportCoreEnded() { kill(getpid(), SIGUSR1) }
+    package static func reportCoreEnded() { kill(getpid(), SIGUSR1) }
 
     private static func waitedFor() -> sigset_t {
         var set = sigset_t()

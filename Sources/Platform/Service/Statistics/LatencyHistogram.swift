@@ -1,4 +1,4 @@
-public import BasicContainers
+import BasicContainers
 import Reactor
 
 /// How long a command took, as a histogram over processor cycles: eight buckets to each power of two, so a value

@@ -1,7 +1,7 @@
 import Wire
 
 /// What a request does; decides its form in each protocol and what an answer to it means.
-public enum CommandKind: String, Sendable, CaseIterable {
+package enum CommandKind: String, Sendable, CaseIterable {
     /// Reads a key.
     case get
     /// Writes a key.
@@ -19,24 +19,24 @@ public enum CommandKind: String, Sendable, CaseIterable {
 }
 
 /// The commands of a run, by weight.
-public struct CommandMix: Equatable, Sendable, CustomStringConvertible {
+package struct CommandMix: Equatable, Sendable, CustomStringConvertible {
     /// One command and how often it comes.
-    public struct Entry: Equatable, Sendable {
+    @usableFromInline package struct Entry: Equatable, Sendable {
         /// What it does.
-        public var kind: CommandKind
+        package var kind: CommandKind
         /// To be seen beside the other weights.
-        public var weight: Double
+        package var weight: Double
     }
 
     /// In the order given.
-    public var entries: [Entry]
+    package var entries: [Entry]
 
     /// 95 reads to 5 writes.
-    public static let `default` = CommandMix(
+    package static let `default` = CommandMix(
         entries: [Entry(kind: .get, weight: 95), Entry(kind: .set, weight: 5)])
 
     /// `get=95,set=5`; also mget, incr, del, setex. A command alone has the weight 1.
-    public init(parsing text: String) throws(OptionError) {
+    package init(parsing text: String) throws(OptionError) {
         entries = []
         for part in text.split(separator: ",", omittingEmptySubsequences: false) {
             let words = part.split(separator: "=", omittingEmptySubsequences: false).map(String.init)
@@ -57,22 +57,22 @@ public struct CommandMix: Equatable, Sendable, CustomStringConvertible {
     init(entries: [Entry]) { self.entries = entries }
 
     /// As on the command line.
-    public var description: String {
+    package var description: String {
         entries.map { "\($0.kind.rawValue)=\($0.weight)" }.joined(separator: ",")
     }
 }
 
 /// A command in the user's own words, split as an inline request is, with `__key__` and `__value__` to be filled in.
-public struct CommandText: Equatable, Sendable, CustomStringConvertible {
+package struct CommandText: Equatable, Sendable, CustomStringConvertible {
     /// To be seen beside the other weights.
-    public var weight: Double
+    package var weight: Double
     /// The words.
-    public var words: [[UInt8]]
+    package var words: [[UInt8]]
     /// As given, without the weight.
-    public var text: String
+    package var text: String
 
     /// `SET __key__ __value__ EX 10`, or the same with a weight in front: `3:SET ...`.
-    public init(parsing text: String) throws(OptionError) {
+    package init(parsing text: String) throws(OptionError) {
         var rest = Substring(text)
         weight = 1
         if let colon = text.firstIndex(of: ":"), let number = Double(text[..<colon]) {
@@ -90,5 +90,5 @@ public struct CommandText: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// As on the command line.
-    public var description: String { "\(weight):\(text)" }
+    package var description: String { "\(weight):\(text)" }
 }

@@ -1,5 +1,5 @@
 /// Which keys are asked for how often. Keys are numbers from 0; low numbers are the frequent ones.
-public enum KeyDistribution: Equatable, Sendable, CustomStringConvertible {
+package enum KeyDistribution: Equatable, Sendable, CustomStringConvertible {
     /// All alike.
     case uniform
     /// Key number k with a weight of 1 / (k + 1)^theta.
@@ -10,7 +10,7 @@ public enum KeyDistribution: Equatable, Sendable, CustomStringConvertible {
     case sequential
 
     /// `uniform`, `zipf:0.99`, `hot:0.9:1000`, `sequential`.
-    public init(parsing text: String) throws(OptionError) {
+    package init(parsing text: String) throws(OptionError) {
         let parts = text.split(separator: ":", omittingEmptySubsequences: false).map(String.init)
         switch (parts[0], parts.count) {
         case ("uniform", 1): self = .uniform
@@ -35,7 +35,7 @@ public enum KeyDistribution: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// As on the command line.
-    public var description: String {
+    package var description: String {
         switch self {
         case .uniform: "uniform"
         case .zipf(let theta): "zipf:\(theta)"

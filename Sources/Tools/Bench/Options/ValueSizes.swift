@@ -1,5 +1,5 @@
 /// How long values are, in bytes.
-public enum ValueSizes: Equatable, Sendable, CustomStringConvertible {
+package enum ValueSizes: Equatable, Sendable, CustomStringConvertible {
     /// All alike.
     case fixed(Int)
     /// Any length of a range, all equally often.
@@ -8,18 +8,18 @@ public enum ValueSizes: Equatable, Sendable, CustomStringConvertible {
     case weighted([Weighted])
 
     /// One length and how often it comes.
-    public struct Weighted: Equatable, Sendable {
+    package struct Weighted: Equatable, Sendable {
         /// Bytes.
-        public var bytes: Int
+        package var bytes: Int
         /// To be seen beside the other weights.
-        public var weight: Double
+        package var weight: Double
     }
 
     /// The largest value that a server of either kind could be asked to keep.
     static let bytesMax = 512 << 20
 
     /// `64`, `16-1024` or `16:50,1024:40,65536:10`.
-    public init(parsing text: String) throws(OptionError) {
+    package init(parsing text: String) throws(OptionError) {
         if let bytes = Self.bytes(text) {
             self = .fixed(bytes)
             return
@@ -59,7 +59,7 @@ public enum ValueSizes: Equatable, Sendable, CustomStringConvertible {
     }
 
     /// As on the command line.
-    public var description: String {
+    package var description: String {
         switch self {
         case .fixed(let bytes): "\(bytes)"
         case .range(let range): "\(range.lowerBound)-\(range.upperBound)"

@@ -4,10 +4,10 @@ import Synchronization
 import Wire
 
 /// A run from start to end: looks up where the load goes, starts the cores, watches them, adds up what they counted.
-public enum BenchProgram {
+package enum BenchProgram {
     /// Runs the load and reports. The process's exit code: 0 if the server answered and nothing was wrong, else 1;
     /// 2 if a search has found no rate, or a replay differences.
-    public static func run(_ options: BenchOptions) -> Int32 {
+    package static func run(_ options: BenchOptions) -> Int32 {
         Interrupts.block()
         allowFiles()
         do throws(OptionError) {

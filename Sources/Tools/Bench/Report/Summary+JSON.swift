@@ -3,7 +3,7 @@ import Histogram
 
 extension Summary {
     /// The result as JSON, version 1. Times are in the unit that their name says.
-    public var json: String {
+    package var json: String {
         var members: [(String, JSON)] = [("version", .integer(1)), ("config", .members(options.fields))]
         members += totals
         members += [("latencyMicros", LatencyFigures(latency).json), ("percentiles", percentileCurve)]

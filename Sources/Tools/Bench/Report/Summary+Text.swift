@@ -1,6 +1,6 @@
 extension Summary {
     /// The result for people.
-    public var text: String {
+    package var text: String {
         if operations == 0, tally.connectionsFailed > 0 { return failures.joined(separator: "\n") + "\n" }
         var lines: [String] = []
         let rate = options.rate.map { ", \(grouped(UInt64($0))) offered" } ?? ""

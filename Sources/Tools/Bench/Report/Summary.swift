@@ -1,7 +1,7 @@
 import Histogram
 
 /// What a run came to: the cores' counts added up.
-public struct Summary: Sendable {
+package struct Summary: Sendable {
     let options: BenchOptions
     let tally: Tally
     /// Answers of all commands, in nanoseconds.
@@ -23,7 +23,7 @@ public struct Summary: Sendable {
     }
 
     /// Answers that were no errors, in the measured time.
-    public var operations: UInt64 { tally.commands.reduce(0) { $0 + $1.latency.totalCount } }
+    package var operations: UInt64 { tally.commands.reduce(0) { $0 + $1.latency.totalCount } }
     /// From the first moment that counts to the last answer that does, but no less than the time that was asked for.
     var elapsedSeconds: Double {
         let seconds = Double(tally.lastMoment - min(tally.firstMoment, tally.lastMoment)) / 1e9
@@ -32,10 +32,10 @@ public struct Summary: Sendable {
     var operationsPerSecond: Double { perSecond(operations) }
     var keysPerSecond: Double { perSecond(tally.commands.map(\.keys).reduce(0, +)) }
     /// Answers that were wrong, of any kind.
-    public var wrongAnswers: UInt64 { tally.wrongAnswers }
+    package var wrongAnswers: UInt64 { tally.wrongAnswers }
 
     /// 0 if the server answered and nothing was wrong; errors alone are reported, not judged. 2 if a replay has found differences.
-    public var exitCode: Int32 {
+    package var exitCode: Int32 {
         if tally.replay?.differences.isEmpty == false { return 2 }
         return operations == 0 || wrongAnswers > 0 || tally.replay?.unreadableCount ?? 0 > 0 ? 1 : 0
     }
