@@ -144,7 +144,7 @@ def test_a_full_passive_region_takes_no_part_of_a_transaction_and_gets_room_by_d
     east, west, _ = pair(PASSIVE)
     ask(east, "MSET", "{a}n", 0, "{b}n", 0, *(word for number in range(200) for word in (f"filler{number}", "x" * 20_000)))
     drain(east)
-    ask(west, "CONFIG", "SET", "maxmemory", int(west.info("memory")["used_memory"]) - 2_000_000)
+    ask(west, "CONFIG", "SET", "maxmemory", 2_000_000)
     ask(east, "MSET", "{a}n", 1, "{b}n", -1)
     wait_for_state(east, "down")
     assert "OOM" in link(east)["reason"] and ask(west, "MGET", "{a}n", "{b}n") == [b"0", b"0"]

@@ -115,7 +115,7 @@ final class RegionLink {
             guard let channel = target.channel else { continue }
             if isGreetingDue(on: channel) {
                 let lag = now - min(journalReadAt, target.oldestPending ?? now)
-                target.sentBefore = target.isSyncing ? 0 : context.clockMillis - lag
+                target.noteHeartbeat(lagMillis: lag, now: now, clockMillis: context.clockMillis)
                 greet(channel, lagMillis: target.isSyncing ? -1 : lag, slots: target.slots)
             }
             if !isInTransaction { target.sendTransaction(now: now) }

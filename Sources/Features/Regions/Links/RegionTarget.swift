@@ -63,8 +63,10 @@ final class RegionTarget {
     var transaction = LinkTransaction()
     /// It has refused a transaction for lack of memory, and taken none since.
     var lacksRoom = false
-    /// The time of day before which it had acknowledged all writes, as of the last heartbeat.
-    var sentBefore: Int64 = 0
+    /// The time of day before which it had acknowledged all writes.
+    private(set) var sentBefore: Int64 = 0
+    /// An earlier heartbeat, whose time of day becomes `sentBefore`. The lag cannot be taken off a clock that may have been set since.
+    private var heartbeat: (at: Int64, clockMillis: Int64)?
 
     private(set) var unsynced = SlotSet.empty
     var sync = Sync.none
@@ -147,6 +149,14 @@ final class RegionTarget {
         exporting?.scans = false
         ignoresListing = true
         cancelTransfer()
+    }
+
+    func noteHeartbeat(lagMillis: Int64, now: Int64, clockMillis: Int64) {
+        if let heartbeat {
+            guard !isSyncing, now - lagMillis > heartbeat.at else { return }
+            sentBefore = heartbeat.clockMillis
+        }
+        heartbeat = (now, clockMillis)
     }
 
     func finishSync() { (sync, unsynced) = (.none, .empty) }
