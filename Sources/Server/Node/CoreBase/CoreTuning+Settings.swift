@@ -8,6 +8,17 @@ import Reactor
 import Wire
 
 extension CoreTuning {
+    /// What a running core reads of new settings. A core that runs by a simulated clock goes on so.
+    package init(_ settings: Settings, replacing old: CoreTuning) {
+        self.init(settings)
+        if old.milliCycles == .max { ignoreProcessorTime() }
+    }
+
+    /// Time passes only between turns, and no work is cut short by the processor's counter.
+    mutating func ignoreProcessorTime() {
+        (sliceCycles, milliCycles, evictionCycles, noteworthyCycles) = (.max, .max, .max, .max)
+    }
+
     /// What a core reads of the settings.
     package init(_ settings: Settings) {
         // No file of Redis's format has longer ones, and none could be loaded.

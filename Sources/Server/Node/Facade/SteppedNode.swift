@@ -57,8 +57,8 @@ package final class SteppedNode<Ring: RingDriver & ~Copyable> {
         var memory = ShardConfiguration(hashSeed: (1, 2), startMicros: 1)
         (memory.arenaBytes, memory.hugePages) = (arenaBytes, false)
         var tuning = CoreTuning(settings)
-        (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
-        (tuning.noteworthyCycles, tuning.realtime, tuning.isProtected) = (.max, .no, false)
+        tuning.ignoreProcessorTime()
+        (tuning.realtime, tuning.isProtected) = (.no, false)
         for index in 0..<count {
             guard let shard = Shard(memory) else { throw .noAddressSpace }
             members.append(

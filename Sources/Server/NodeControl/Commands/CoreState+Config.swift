@@ -47,14 +47,14 @@ extension CoreState {
         if change.endsAOF {
             // The AOF ends after the writes that are under way.
             return performAsOneStep(for: index) {
-                $0.take(CoreTuning($0.base.node.settings))
+                $0.take(CoreTuning($0.base.node.settings, replacing: $0.base.tuning))
             } finish: { state, reply in
                 change.log(to: state.base.logger, usedBytes: state.base.node.usedBytes)
                 reply.ok()
             }
         }
         return askAllCores(for: index) { state -> Bool in
-            state.take(CoreTuning(state.base.node.settings))
+            state.take(CoreTuning(state.base.node.settings, replacing: state.base.tuning))
             guard change.beginsAOF else { return true }
             do throws(DiskError) {
                 try state.beginAOF()
@@ -77,6 +77,6 @@ extension CoreState {
             if change.undo(in: &store, logger: base.logger) { noteAOFSwitchedOff() }
         }
         if TLSContexts.directive(among: change.words) != nil { base.node.reloadCertificates() }
-        base.tellAllCores { $0.take(CoreTuning($0.base.node.settings)) }
+        base.tellAllCores { $0.take(CoreTuning($0.base.node.settings, replacing: $0.base.tuning)) }
     }
 }

@@ -54,9 +54,8 @@ final class NodeHarness {
             corePorts: corePorts ? (0..<count).map { UInt16(7001 + $0) } : [], disk: disk, cluster: cluster,
             region: try settings.flatMap { try RegionContext.open($0, disk: disk) })
         var tuning = settings.map { CoreTuning($0) } ?? CoreTuning()
-        (tuning.sliceCycles, tuning.milliCycles, tuning.evictionCycles) = (.max, .max, .max)
-        (tuning.noteworthyCycles, tuning.realtime) = (.max, .no)
-        tuning.isProtected = false
+        tuning.ignoreProcessorTime()
+        (tuning.realtime, tuning.isProtected) = (.no, false)
         tune(&tuning)
         for index in 0..<count { cores.append(try core(CoreID(index), tuning, arenaBytes)) }
     }

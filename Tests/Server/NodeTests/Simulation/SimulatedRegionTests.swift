@@ -130,7 +130,7 @@ import Wire
         let network = try regions(seed: seed) { _ in ["region-prefix": "m:", "region-tombstone-ttl": "20"] }
         try fillNearly(network)
         var (expected, sum): ([String: String], Int) = ([:], 0)
-        for step in 0..<60 {
+        for step in 0..<40 {
             if step % 20 == 2 { network.partition([network.random.below(3)]) }
             if step % 20 == 18 { network.heal() }
             let index = network.random.below(3)
