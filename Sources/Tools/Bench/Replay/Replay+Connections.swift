@@ -22,12 +22,8 @@ extension Replay {
             }
             if request.kind == .blocking {
                 blockedCount += 1
-                if compares {
-                    connection.output.append(Self.ping)
-                    track.sent.append(ReplayRequest(kind: .probe, byteCount: request.byteCount))
-                } else {
-                    settle(request)
-                }
+                connection.output.append(Self.ping)
+                track.sent.append(ReplayRequest(kind: .probe, byteCount: request.byteCount))
             }
             moveBytes(request.byteCount, of: track, to: connection)
             if request.kind == .subscription {

@@ -35,6 +35,7 @@ extension Replay {
             database: line.database)
         let keys = command.keyIndices(in: arguments)
         request.keyCount = keys?.count ?? 0
+        if command.callsByName, keys != nil { request.script = arguments[1].copied().hashValue }
         request.endpoint = client.tracks[0].endpoint ?? primaries[0]
         if options.cluster, client.queuedRules == nil, let keys, !keys.isEmpty {
             request.endpoint = ownerOfSlot[Int(Slot.of(key: arguments[keys[0]]).rawValue)]
@@ -70,9 +71,8 @@ extension Replay {
         let (bytes, ranges) = (Array("MULTI".utf8), [ArgumentRange(offset: 0, length: 5)])
         let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
         var request = first
-        (request.kind, request.line, request.command, request.keyCount) = (
-            .plain, number, commands.find(arguments), 0
-        )
+        (request.kind, request.line, request.command) = (.plain, number, commands.find(arguments))
+        (request.keyCount, request.script) = (0, nil)
         add(request, arguments, rule: .exact, of: client)
         client.queuedRules = []
     }
@@ -119,6 +119,9 @@ extension Replay {
         if command.id == .flushall { uncertainKeys = [] }
         // One node of a cluster answers for its own keys.
         if options.cluster, command.isForAllShards { return .kind }
+        if command.id == .sort || command.id == .sortRO, Self.skipsSorting(arguments) {
+            return .unordered(width: 1)
+        }
         let isRandom = if case .kind = command.rule { true } else { false }
         guard let keys, isRandom && command.isWrite || !uncertainKeys.isEmpty else { return command.rule }
         var hashes: [Int] = []
@@ -130,6 +133,14 @@ extension Replay {
             uncertainKeys.formUnion(hashes)
         }
         return isUncertain && !isRandom ? .shape : command.rule
+    }
+
+    /// With a BY pattern that has no `*`, SORT returns a set's members in any order.
+    private static func skipsSorting(_ arguments: borrowing Arguments) -> Bool {
+        for index in 2..<max(2, arguments.count - 1) where arguments[index].spells("by") {
+            return !arguments[index + 1].copied().contains(UInt8(ascii: "*"))
+        }
+        return false
     }
 
     /// A recording does not show when a client leaves. So at the limit, a new one takes the connections of one that is idle, or else

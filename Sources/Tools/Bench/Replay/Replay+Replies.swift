@@ -56,7 +56,7 @@ extension Replay {
             // A refusal is followed by the PING's reply, which is an error if the user may not run that either.
             if kind == .error, !connection.hasRefusal {
                 connection.hasRefusal = true
-                if let command = request.command { count(error: reply, of: command, line: request.line) }
+                if let command = request.command { count(error: reply, of: command) }
                 return
             }
             guard kind != .array || reply.spells("*2\r\n$4\r\npong\r\n$0\r\n\r\n") else { return }
@@ -95,7 +95,10 @@ extension Replay {
         }
         answered += 1
         tally.lastMoment = now.nanoseconds
-        guard kind != .error else { return count(error: reply, of: command, line: request.line) }
+        if let script = request.script, !request.isQueued {
+            report.missingScripts.note(reply, toCallOf: script, line: request.line)
+        }
+        guard kind != .error else { return count(error: reply, of: command) }
         let row = command.row ?? tally.commands.count
         if command.row == nil {
             command.row = row
@@ -119,12 +122,7 @@ extension Replay {
             isFromScript: isFromScript)
     }
 
-    private mutating func count(error reply: RawSpan, of command: ReplayedCommand, line: Int) {
-        if reply.extracting(first: 10).spells("-noscript ")
-            || reply.extracting(first: 23).spells("-err function not found")
-        {
-            report.missingScriptLine = report.missingScriptLine ?? line
-        }
+    private mutating func count(error reply: RawSpan, of command: ReplayedCommand) {
         if reply.extracting(first: 7).spells("-moved ") {
             tally.moved += 1
             if options.cluster { board.wantsMap.store(true, ordering: .releasing) }

@@ -36,7 +36,7 @@ struct ReplayRequest {
         case subscription
         /// A login or SELECT that the replay adds. Nothing follows before it has succeeded.
         case setup
-        /// The PING before a blocking command in a comparison: its reply tells that the command has arrived.
+        /// The PING before a blocking command: its reply tells that the command has arrived.
         case probe
     }
 
@@ -51,6 +51,8 @@ struct ReplayRequest {
     var isQueued = false
     var byteCount = 0
     var keyCount = 0
+    /// The hash of the name by which it calls a script or function.
+    var script: Int?
     var comparison: Comparison?
 }
 

@@ -34,12 +34,20 @@ final class ReplayedCommand {
         isLeftOut =
             spec.flags.contains(.admin) || mayAdminister || spec.name.hasSuffix("|kill")
             || Self.leftOut.contains(String(spec.name.prefix { $0 != "|" }))
-        if tips.contains("nondeterministic_output") {
+        if tips.contains("nondeterministic_output") || Self.varying.contains(where: name.hasPrefix) {
             rule = .kind
         } else if tips.contains("nondeterministic_output_order") {
             rule = .unordered(width: spec.id == .hgetall ? 2 : 1)
         }
     }
+
+    /// Redis gives these no tip, but they show a deadline that a clock has set, or describe the server.
+    private static let varying = [
+        "command", "expiretime", "function|dump", "hexpiretime", "hpexpiretime", "lolwut", "memory",
+        "pexpiretime", "xinfo|stream",
+    ]
+
+    var callsByName: Bool { id == .evalsha || id == .evalshaRO || id == .fcall || id == .fcallRO }
 
     private static let leftOut: Set<String> = [
         "acl", "asking", "auth", "client", "cluster", "config", "hello", "migrate", "module", "quit",

@@ -21,7 +21,7 @@ struct ReplayReport: Sendable {
     var leftOut: [String: Int] = [:]
     var cutShort = 0
     var replacedClients = 0
-    var missingScriptLine: Int?
+    var missingScripts = MissingScripts()
     var compared = 0
     /// By command.
     var differences: [String: Difference] = [:]
@@ -63,7 +63,7 @@ struct ReplayReport: Sendable {
                 "clients that lost a transaction, a watch, a wait or a subscription to a newer one: \(grouped(replacedClients)); "
                     + "raise --connections")
         }
-        if let missingScriptLine {
+        if let missingScriptLine = missingScripts.firstLine {
             text.append(
                 "line \(missingScriptLine) calls a script or function that was loaded before the recording began. Load it with SCRIPT LOAD "
                     + "or FUNCTION LOAD first, or record from a restart of the application")
@@ -99,7 +99,7 @@ struct ReplayReport: Sendable {
             ("leftOut", .object(leftOut.mapValues { .integer($0) })),
             ("blockingCutShort", .integer(cutShort)),
             ("replacedClients", .integer(replacedClients)),
-            ("missingScriptLine", missingScriptLine.map { .integer($0) } ?? .null),
+            ("missingScriptLine", missingScripts.firstLine.map { .integer($0) } ?? .null),
             ("compared", .integer(compared)), ("differences", .array(found)),
         ])
     }
