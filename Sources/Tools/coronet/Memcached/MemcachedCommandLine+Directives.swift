@@ -13,7 +13,12 @@ extension MemcachedCommandLine {
         try addLimits()
         try addTLS()
         let saslFile = values["S"] == nil ? nil : ServiceManager.environment("MEMCACHED_SASL_PWDB")
-        try addUsers(from: [values["Y"], saslFile].compactMap { $0 })
+        do { try addUsers(from: [values["Y"], saslFile].compactMap { $0 }) } catch {
+            throw failure(values["Y"] == nil ? "S" : "Y", error.description)
+        }
+        if let user, getuid() == 0, unsafe getpwnam(user) == nil {
+            throw failure("u", "there is no user \(user)")
+        }
         // Charts pass -v, and `verbose` logs every connection.
         if verbosity > 1 { add("loglevel", verbosity == 2 ? "verbose" : "debug") }
         if values["F"] != nil { add("rename-command", "flushdb", "") }
@@ -129,14 +134,14 @@ extension MemcachedCommandLine {
     }
 
     private mutating func addTLS() throws(ConfigError) {
-        guard values["Z"] != nil else {
-            for name in Self.tlsOptions where options[name] != nil { ignore(name) }
-            return
-        }
         guard options["ssl_keyformat"] ?? "1" == "1" else {
             throw Self.failure("-o ssl_keyformat: only PEM is supported; give 1")
         }
         let (verifying, version) = (try level("ssl_verify_mode", or: 0), try level("ssl_min_version", or: 2))
+        guard values["Z"] != nil else {
+            for name in Self.tlsOptions where options[name] != nil { ignore(name) }
+            return
+        }
         guard options["ssl_chain_cert"] != nil || overrides("tls-cert-file"),
             options["ssl_key"] != nil || overrides("tls-key-file")
         else { throw failure("Z", "give -o ssl_chain_cert=FILE,ssl_key=FILE too") }
