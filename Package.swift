@@ -178,7 +178,8 @@ let package = Package(
             "Engine/Durability", ["CShims", "CacheTables", "Keyspace", "Wire"], for: .speed,
             exclude: ["Recovery/Recovery.md"]),
         module("Engine/Memcached", ["Wire"], for: .speed),
-        module("Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"], for: .speed),
+        module(
+            "Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"], for: .speed),
 
         module("Protocols/ReplicationProtocol", ["Wire"], for: .speed),
         module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"], for: .speed),
@@ -343,7 +344,9 @@ if Context.environment["CORONET_MICRO"] != nil {
     package.targets.append(
         .executableTarget(
             name: "MicroBenchmarks",
-            dependencies: ["Commands", "Keyspace", "Wire", .product(name: "Benchmark", package: "benchmark")],
+            dependencies: [
+                "Commands", "Keyspace", "Wire", .product(name: "Benchmark", package: "benchmark"),
+            ],
             path: "perf/micro/Benchmarks/MicroBenchmarks", swiftSettings: house,
             plugins: [.plugin(name: "BenchmarkPlugin", package: "benchmark")]))
 }

@@ -9,8 +9,9 @@ package enum ConfigCommand {
     ///
     /// A pattern without `* ? [` is a name, shown as the client wrote it. Redis answers in the order of its hash
     /// table, which differs from start to start; here names asked for by name come first, then the list's order.
-    package static func get(_ patterns: [String], from store: SettingsStore) -> [(name: String, value: String)]
-    {
+    package static func get(_ patterns: [String], from store: SettingsStore) -> [(
+        name: String, value: String
+    )] {
         var found: [(name: String, value: String)] = []
         var seen: Set<String> = []
         for pattern in patterns {

@@ -61,9 +61,7 @@ enum ConfigRewrite {
         }
         for index in Directive.all.indices {
             let id = DirectiveID(index: index)
-            // Giving its default has an effect.
-            let isExplicit = Directive[id].name == "cpu-pinning" && store.wasGiven("cpu-pinning")
-            let implied = includes.values[id] ?? (isExplicit ? nil : defaultText(id))
+            let implied = includes.values[id] ?? defaultText(id)
             let isNews = pending[id] == nil && store[id] != implied && !store.followsInclude(id)
             for text in pending[id] ?? (isNews ? texts(of: id, in: store) : []) {
                 if !hasSignature {

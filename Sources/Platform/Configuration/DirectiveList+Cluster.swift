@@ -8,7 +8,7 @@ extension Directive {
             "file in which the node keeps its ID, its peers and the slot map"),
         .init(
             "cluster-weight", .integer(1...1_000_000), "1", .live, .honoured, .cluster,
-            "this node's relative share of the slots in coronet cluster create"),
+            "this node's relative share of the slots when the cluster tools place them"),
         .init(
             "cluster-stripe-width", .powerOfTwo(1...1024), "16", .atStart, .honoured, .cluster,
             "consecutive slots that belong to one core"),

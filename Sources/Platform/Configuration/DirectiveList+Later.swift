@@ -19,7 +19,7 @@ extension Directive {
     private static let laterOfBoth: [Directive] = [
         .init(
             "max-new-connections-per-cycle", .natural, "10", .live,
-            .accepted("the kernel accepts connections as they come"),
+            .accepted("a node paces new connections by itself when it is overloaded"),
             .network, "connections accepted at a time"),
         .init(
             "hide-user-data-from-log", .flag, "no", .live,

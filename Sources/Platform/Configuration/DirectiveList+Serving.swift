@@ -70,13 +70,13 @@ extension Directive {
             "io-backend", .choice(["auto", "io_uring", "epoll"]), "auto", .atStart, .honoured, .cores,
             "kernel interface for I/O; auto uses io_uring if it is available, otherwise epoll"),
         .init(
-            "cpu-pinning", .flag, "yes", .atStart, .honoured, .cores,
-            "pin each core's thread to its CPU; if neither this nor cpus is given, to the CPUs of its NUMA node"
+            "cpu-pinning", .choice(["auto", "yes", "no"]), "auto", .atStart, .honoured, .cores,
+            "yes: hold each core to one CPU; auto: to its NUMA node, or to one CPU if cpus is given; no: set no affinity"
         ),
         .init(
             "core-realtime", .choice(Settings.Realtime.allCases.map(\.rawValue)), "saving", .atStart,
             .honoured, .cores,
-            "run core threads under SCHED_FIFO; saving: only during snapshots and AOF rewrites. Needs CAP_SYS_NICE"
+            "run core threads under SCHED_FIFO; saving: only during snapshots and AOF rewrites, if permitted; yes needs ulimit -r 1 or CAP_SYS_NICE"
         ),
         .init(
             "core-ports", .flag, "no", .atStart, .honoured, .cores,

@@ -22,7 +22,7 @@ extension Settings {
         debugCommand = Admission(rawValue: store["enable-debug-command"]) ?? .no
 
         cpus = CPUList.parse(store["cpus"]) ?? []
-        cpuPinning = store.flag("cpu-pinning")
+        cpuPinning = store["cpu-pinning"] != "no"
         ioBackendName = store["io-backend"]
         realtime = Realtime(rawValue: store["core-realtime"]) ?? .no
         memcachedPort = store.integer("memcached-port")

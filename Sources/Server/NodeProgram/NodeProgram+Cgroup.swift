@@ -20,7 +20,7 @@ extension NodeProgram {
     /// Whether each core is held to its NUMA node instead of one CPU. A node that was given no CPUs may share its host, and a core that
     /// cannot move would preempt the program on its CPU, often its own client, at every wake-up.
     static func letsCoresMove(_ store: SettingsStore, _ settings: Settings) -> Bool {
-        settings.cpuPinning && settings.cpus.isEmpty && !store.wasGiven("cpu-pinning")
+        settings.cpuPinning && settings.cpus.isEmpty && store["cpu-pinning"] == "auto"
             && settings.io.steering == .no
             && settings.io.busyPollMicros == 0 && settings.realtime != .yes
     }
@@ -31,7 +31,7 @@ extension NodeProgram {
         let allowed = Affinity.allowedCPUs().count
         if settings.cpus.isEmpty, coreCount < allowed {
             // Otherwise every such container of a host would pin itself to the same first CPUs.
-            if !store.wasGiven("cpu-pinning") { settings.cpuPinning = false }
+            if store["cpu-pinning"] == "auto" { settings.cpuPinning = false }
             let placement = settings.cpuPinning ? "" : ", without pinning"
             logger.notice(
                 "cgroup limits: using \(coreCount) of \(allowed) CPUs\(placement); set cpus to override")

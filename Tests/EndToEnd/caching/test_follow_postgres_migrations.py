@@ -2,6 +2,7 @@
 
 import pytest
 
+from support import peers
 from support.postgres import VERSIONS, Postgres
 from support.replication import ask
 from support.shop import SCHEMA, Shop, wait_for_marker
@@ -89,7 +90,7 @@ HARMLESS = {
 @pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
 def test_a_migration_sweeps_its_table_only_if_it_may_change_rows(postgres, start, is_running):
     shop, cache = Shop(postgres), start()
-    changing = CHANGING | (CHANGING_ON_18 if postgres.run("SHOW server_version_num")[0][0] >= "18" else {})
+    changing = CHANGING | (CHANGING_ON_18 if peers.version(postgres.binary) >= (18, 0) else {})
     cases = HARMLESS | changing
     for name, (tables, *_) in cases.items():
         shop.run(f"CREATE SCHEMA {name}; GRANT USAGE ON SCHEMA {name} TO reader; SET search_path = {name}; {tables}")

@@ -69,8 +69,9 @@ extension SnapshotLayout {
     }
 
     /// What it ends with, and where that goes.
-    package static func endOfRecords(after pieces: SummedPieces, summed: Bool) -> (bytes: [UInt8], offset: Int)
-    {
+    package static func endOfRecords(after pieces: SummedPieces, summed: Bool) -> (
+        bytes: [UInt8], offset: Int
+    ) {
         guard let total = pieces.total() else {
             preconditionFailure("the pieces of a base lie side by side")
         }

@@ -90,7 +90,8 @@ extension Shard {
     }
 
     /// The entry with this key, also when its time is over and it only has not been removed yet.
-    @inline(__always) package func locate(_ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex) -> EntryID?
+    @inline(__always) package func locate(_ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex)
+        -> EntryID?
     {
         databases[index].table.find(key, hash, arena.addresses)
     }

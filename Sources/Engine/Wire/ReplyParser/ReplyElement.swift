@@ -72,7 +72,8 @@ package struct ReplyElement: Equatable, Sendable {
     }
 
     /// Reads the element that starts at `start`.
-    package static func read(_ bytes: RawSpan, at start: Int, limits: ReplyParser.Limits = .default) -> Reading
+    package static func read(_ bytes: RawSpan, at start: Int, limits: ReplyParser.Limits = .default)
+        -> Reading
     {
         var searched = 0
         return read(bytes, at: start, searched: &searched, limits: limits)

@@ -49,7 +49,7 @@ extension SlotOutage {
         case .copyIsTooOld:
             "\(failure) its replicas had been out of sync for longer than cluster-replica-validity-factor allows"
         case .notElectedYet:
-            "\(failure) its replica \(replica) has not been elected yet (Redis, Valkey and Coronet 0.4.0 never are with a copy that is too old, nor 0.4.0 without all saved writes)"
+            "\(failure) its replica \(replica) has not been elected yet (Redis and Valkey never are with a copy that is too old)"
         }
     }
 

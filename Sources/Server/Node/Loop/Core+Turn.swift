@@ -118,7 +118,7 @@ extension CoreState {
         priority.giveUp()
         if base.id == .first {
             base.node.logger.info(
-                "core-realtime \(base.tuning.realtime.rawValue): \(errorName(refusal)): snapshots may delay clients; grant CAP_SYS_NICE to avoid that"
+                "core-realtime \(base.tuning.realtime.rawValue): \(errorName(refusal)): snapshots may delay clients; grant ulimit -r 1 or CAP_SYS_NICE to avoid that"
             )
         }
     }

@@ -68,7 +68,7 @@ def coronet_advised(outputs: list[str], host: State) -> list[str]:
     """The lines of the tuning tools that hold for this host. Real-time priority suits only cores that stay on the CPUs of the tools'
     layout, and a node that is refused it does not start."""
     lines, wanted = "\n".join(outputs).splitlines(), host["wanted"]
-    keeps_layout = wanted["cpu-pinning"] == "yes" and (not wanted["cpus"] or f"cpus {wanted['cpus']}" in lines)
+    keeps_layout = wanted["cpu-pinning"] != "no" and (not wanted["cpus"] or f"cpus {wanted['cpus']}" in lines)
     return [line for line in lines if line != "core-realtime yes" or (keeps_layout and not host["forbids_realtime"])]
 
 
