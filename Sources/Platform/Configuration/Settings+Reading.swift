@@ -3,7 +3,7 @@ import Keyspace
 /// From texts to types. The one place that knows which directive fills which field.
 extension Settings {
     /// What the store says. Every text in a store was checked when it came in.
-    public init(_ store: SettingsStore) {
+    package init(_ store: SettingsStore) {
         bind = store["bind"].split(separator: " ").map {
             $0.first == "-"
                 ? BindAddress(address: String($0.dropFirst()), isOptional: true)
@@ -22,7 +22,7 @@ extension Settings {
         debugCommand = Admission(rawValue: store["enable-debug-command"]) ?? .no
 
         cpus = CPUList.parse(store["cpus"]) ?? []
-        cpuPinning = store.flag("cpu-pinning")
+        cpuPinning = store["cpu-pinning"] != "no"
         ioBackendName = store["io-backend"]
         realtime = Realtime(rawValue: store["core-realtime"]) ?? .no
         memcachedPort = store.integer("memcached-port")
