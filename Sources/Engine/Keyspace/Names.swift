@@ -65,7 +65,7 @@ import Memory
 }
 
 /// What type of value an entry holds (TYPE).
-package enum ValueKind: UInt8, Sendable {
+@usableFromInline package enum ValueKind: UInt8, Sendable {
     /// A run of bytes.
     case string = 0
     /// Elements in the order in which they were put.

@@ -9,9 +9,9 @@ import Wire
 ///         ▲         ▲                 ▲
 ///         key       lineEnd           length
 package struct PlainRequest {
-    enum Kind: UInt8 { case get, gets, set, mg, ms, binaryGet, binarySet }
+    package enum Kind: UInt8 { case get, gets, set, mg, ms, binaryGet, binarySet }
 
-    let kind: Kind
+    package let kind: Kind
     package private(set) var access = ItemRequest.Access.read
     /// It is a later key of a retrieval. Its bytes begin with the key.
     private(set) var followsKey = false
@@ -140,9 +140,6 @@ package struct PlainRequest {
         (access, length) = (request.access, UInt32(truncatingIfNeeded: end &+ 2))
         return true
     }
-
-    /// It is a later key of a `get`.
-    package var continuesGet: Bool { followsKey && kind == .get }
 
     /// What the translator needs ahead of this request's bytes, if it has not seen those before.
     package var missingVerb: StaticString { !followsKey ? "" : kind == .get ? "get " : "gets " }

@@ -36,7 +36,7 @@ import Glibc
     }
 
     /// A node has the C library map blocks from this size on, and so give them back to the kernel when they are freed.
-    package static let mappedMin = 4 << 20
+    @usableFromInline package static let mappedMin = 4 << 20
 
     /// An empty buffer with room for `capacity` bytes that begin at a multiple of `alignment`, a power of two. Where it
     /// grows beyond that room the alignment is lost.
@@ -101,7 +101,7 @@ import Glibc
     }
 
     /// The bytes in use by address, for the kernel. Holds until the next change of this buffer.
-    @unsafe package var unsafeBytes: UnsafeRawBufferPointer {
+    @usableFromInline @unsafe package var unsafeBytes: UnsafeRawBufferPointer {
         unsafe UnsafeRawBufferPointer(start: base, count: count)
     }
 

@@ -41,7 +41,7 @@ enum ItemRead {
 }
 
 extension Executor {
-    /// Reads one more key of a `get` that has been admitted with its first. False if the key has to run as a call of its own, because
+    /// Reads one more key of a `get`, which has been admitted with an earlier one. False if the key has to run as a call of its own, because
     /// somebody observes it.
     package static func getLaterItem(
         _ key: RawSpan, _ hash: KeyHash, in database: DatabaseIndex, at now: UnixMillis,

@@ -1,5 +1,5 @@
 /// Where a command runs. A key lives on one shard; what a command needs of how many shards decides how it travels.
-package enum Route: Hashable, BitwiseCopyable, Sendable {
+@usableFromInline package enum Route: Hashable, BitwiseCopyable, Sendable {
     /// On the core that holds the connection; it needs no shard.
     case connection
     /// On the shard of its first key.
@@ -13,7 +13,7 @@ package enum Route: Hashable, BitwiseCopyable, Sendable {
 }
 
 /// How the replies of several shards become one. An error from any shard is the reply.
-package enum Merge: UInt8, BitwiseCopyable, Sendable {
+@usableFromInline package enum Merge: UInt8, BitwiseCopyable, Sendable {
     /// Integers are added.
     case sum
     /// All say OK, and so does the reply.

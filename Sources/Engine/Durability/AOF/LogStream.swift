@@ -1,5 +1,5 @@
 /// When written bytes are put on the disk.
-package enum SyncPolicy: String, Sendable, CaseIterable {
+@usableFromInline package enum SyncPolicy: String, Sendable, CaseIterable {
     /// Before the reply: group commit, one sync for everything that came meanwhile.
     case always
     /// Every second, in the background.

@@ -12,7 +12,7 @@ extension Shard {
     /// Not for all entries of a batch at once: a core has room for some twenty lines under way, and drops what is asked beyond
     /// that. GET and SET of 64 B at pipeline 16 took a tenth more CPU time so. Long entries are another matter: their copies keep
     /// the core waiting for lines anyway, and what counts is that the searches for their pages overlap, before the first copy.
-    package var lookahead: Lookahead {
+    @usableFromInline package var lookahead: Lookahead {
         // Shorter ones lie mostly in their first two lines.
         let hasLongEntries = arena.usedBytes >= arena.blockCount &* 192
         return hasLongEntries ? Lookahead(entry: 64, value: 8) : Lookahead(entry: 12, value: 0)

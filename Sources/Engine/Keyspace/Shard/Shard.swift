@@ -7,7 +7,7 @@ import Memory
 ///
 /// The verbs are in files of their own: `Shard+Find`, `+Prefetch`, `+Store`, `+TakeBack`, `+Load`, `+Expiry`, `+Versions`,
 /// `+Watch`, `+Move`, `+Scan`, `+Flush`, `+Views`, `+Check`; those of eviction and of compaction in the folders beside this one.
-@safe package struct Shard: ~Copyable {
+@usableFromInline @safe package struct Shard: ~Copyable {
     var arena: Arena
     let hasher: KeyHasher
     /// For the members of collections, whose scan cursors show hashes.
@@ -148,12 +148,12 @@ import Memory
     /// Bytes of them that hold nothing; below zero where something went beyond them.
     package var roomBytes: Int { arena.roomBytes }
     /// Bytes of pages that hold blocks, the waste between blocks included.
-    package var heldBytes: Int {
+    @usableFromInline package var heldBytes: Int {
         arena.heldBytes + eviction.byteCount - snapshot.bytesAside - entryBytesAside - loose.bytes
     }
 
     /// Bytes of them that were never used: certain room, in one piece. There may be more where keys were removed.
-    package var untouchedBytes: Int { arena.untouchedBytes }
+    @usableFromInline package var untouchedBytes: Int { arena.untouchedBytes }
     /// What the arena keeps about its blocks, beside them.
     package var bookkeepingBytes: Int { arena.bookkeepingBytes }
 }

@@ -129,16 +129,16 @@ import Synchronization
     package var granuleBytes: Int { 1 &<< granuleShift }
 
     /// At most so many bytes of memory stand behind the arena now: pages in use, pages free but not given back.
-    package var committedBytes: Int { (heldPages + dirtyPages) * Arena.pageBytes }
+    @usableFromInline package var committedBytes: Int { (heldPages + dirtyPages) * Arena.pageBytes }
 
     /// Bytes that no block has ever covered: certain room, in one piece.
-    package var untouchedBytes: Int { max(0, Int(pageLimit) - Int(frontier)) * Arena.pageBytes }
+    @usableFromInline package var untouchedBytes: Int { max(0, Int(pageLimit) - Int(frontier)) * Arena.pageBytes }
 
     /// Bytes of pages that blocks may use.
-    package var limitBytes: Int { Int(pageLimit) * Arena.pageBytes }
+    @usableFromInline package var limitBytes: Int { Int(pageLimit) * Arena.pageBytes }
 
     /// Bytes of them that hold nothing, wherever they are; below zero where something went beyond them.
-    package var roomBytes: Int { limitBytes - heldPages * Arena.pageBytes }
+    @usableFromInline package var roomBytes: Int { limitBytes - heldPages * Arena.pageBytes }
 
     /// What the arena itself keeps beside the blocks: the page map and the spans.
     package var bookkeepingBytes: Int { Int(frontier) * 4 + Int(spanCount) * MemoryLayout<Span>.stride }

@@ -8,7 +8,7 @@ extension ReplyWriter {
     @inlinable package mutating func emptyArray() { buffer.append(word: 0x0A0D_302A, length: 4) }
 
     /// `pairs` times a key and a value follow; in RESP2 an array of twice as many.
-    package mutating func map(_ pairs: Int) {
+    @usableFromInline package mutating func map(_ pairs: Int) {
         if version == .v2 { array(2 * pairs) } else { header(UInt8(ascii: "%"), pairs) }
     }
 
@@ -29,12 +29,12 @@ extension ReplyWriter {
     }
 
     /// A place in front of the next reply, where a header can be put once the replies behind it are counted.
-    package struct Place {
+    @usableFromInline package struct Place {
         let offset: Int
     }
 
     /// The place where the next reply will be written.
-    package func place() -> Place { Place(offset: buffer.count) }
+    @usableFromInline package func place() -> Place { Place(offset: buffer.count) }
 
     /// Makes the `count` replies written since `place` an array. Moves what was written since.
     package mutating func makeArray(of count: Int, from place: Place) {

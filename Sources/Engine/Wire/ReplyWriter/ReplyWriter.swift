@@ -38,7 +38,7 @@ package enum ReplyFraming: UInt8, Sendable {
     package mutating func exceedLimit() { limit = -1 }
 
     /// A writer into an empty buffer.
-    package init(version: RESPVersion = .v2) {
+    @usableFromInline package init(version: RESPVersion = .v2) {
         self.init(buffer: ByteBuffer(), version: version)
     }
 

@@ -122,6 +122,8 @@ extension Replay {
         if command.id == .sort || command.id == .sortRO, Self.skipsSorting(arguments) {
             return .unordered(width: 1)
         }
+        // What ends its wait may be an `XADD *` that has yet to come.
+        if command.id == .xread || command.id == .xreadgroup, command.blocks(arguments) { return .shape }
         let isRandom = if case .kind = command.rule { true } else { false }
         guard let keys, isRandom && command.isWrite || !uncertainKeys.isEmpty else { return command.rule }
         var hashes: [Int] = []

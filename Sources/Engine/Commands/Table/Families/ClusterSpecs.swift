@@ -198,7 +198,7 @@ extension CommandTable {
             .tips("nondeterministic_output")
         subcommand(
             .clusterMigrateSlots, "cluster|migrateslots", -7, [.admin, .stale], .cluster,
-            since: "7.0.0"
+            since: "9.0.0"
         )
         .summary(
             "Starts moving slots and their keys to other nodes, atomically.",
@@ -212,7 +212,7 @@ extension CommandTable {
             ).multiple, .integer("bytes-per-second").after("MAXRATE").optional)
         subcommand(
             .clusterGetSlotMigrations, "cluster|getslotmigrations", 2, [.admin, .stale], .cluster,
-            since: "7.0.0"
+            since: "9.0.0"
         )
         .summary(
             "Lists this node's running and recent slot migrations.",
@@ -221,11 +221,11 @@ extension CommandTable {
         .tips("nondeterministic_output")
         subcommand(
             .clusterCancelSlotMigrations, "cluster|cancelslotmigrations", 2, [.admin, .stale],
-            .cluster, since: "7.0.0"
+            .cluster, since: "9.0.0"
         )
         .summary("Cancels this node's slot migrations.", "O(N) in the number of migrations")
         subcommand(
-            .clusterSyncSlots, "cluster|syncslots", -3, [.admin, .stale], .cluster, since: "7.0.0"
+            .clusterSyncSlots, "cluster|syncslots", -3, [.admin, .stale], .cluster, since: "9.0.0"
         )
         .summary(
             "Sent by the source of a slot migration to its target.", "O(N) in the number of slots"

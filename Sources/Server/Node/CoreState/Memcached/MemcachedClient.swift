@@ -92,8 +92,8 @@ extension CoreState {
         }
         let ahead = own.shard.lookahead
         var ranges = [5 of ArgumentRange](repeating: ArgumentRange(offset: 0, length: 0))
-        // The request before has run here, and has written its reply in its own protocol.
-        var wasBare = false
+        // The request before is a key of a `get`, has run here, and has written its reply in its own protocol.
+        var followsGet = false
         for place in requests {
             prefetch(behind: place, of: batch, ahead)
             let request = batch.requests[place]
@@ -101,8 +101,9 @@ extension CoreState {
                 batch.items[Int(request.firstRange)], received.part(at: request.base, length: request.length)
             )
             var (offered, progress) = (ReplyFraming.memcachedText, Progress?.some(.goOn))
-            if !wasBare || !item.continuesGet
-                || !getLaterKey(request, bytes.part(at: 0, length: item.key.length))
+            let isGet = if case .get = item.kind { true } else { false }
+            if !followsGet || !isGet
+                || !getLaterKey(request, bytes.part(at: item.key.offset, length: item.key.length))
             {
                 offered =
                     clients.connections[index].order.isEmpty
@@ -113,7 +114,8 @@ extension CoreState {
                 progress = executeItem(
                     request, ranges.span.extracting(first: count), in: bytes, or: copy, isCopy: isCopy)
             }
-            wasBare = clients.connections[index].reply.framing != offered
+            let wasBare = clients.connections[index].reply.framing != offered
+            followsGet = wasBare && isGet
             clients.connections[index].reply.framing = .resp
             guard let progress, progress != .stopBefore else { return place }
             if wasBare {
@@ -126,7 +128,7 @@ extension CoreState {
         return nil
     }
 
-    /// The keys of a `get` are admitted together, like those of an MGET. False if this one needs more than that: another core, a lock,
+    /// The keys of consecutive `get`s are admitted together, like those of an MGET. False if this one needs more than that: another core, a lock,
     /// or a check of its slot or of the user's keys.
     @inline(__always)
     private mutating func getLaterKey(_ request: PendingRequest, _ key: RawSpan) -> Bool {
