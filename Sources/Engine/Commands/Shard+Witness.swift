@@ -1,5 +1,5 @@
 #if DEBUG
-    package import Keyspace
+    import Keyspace
     import Wire
 
     extension Shard {

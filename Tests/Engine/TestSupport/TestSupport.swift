@@ -1,6 +1,6 @@
 // What the tests of several modules share: numbers from a seed, and a shard to try things on.
 import Glibc
-package import Keyspace
+import Keyspace
 
 /// Numbers from a seed, the same on every run.
 package struct Dice: RandomNumberGenerator {
