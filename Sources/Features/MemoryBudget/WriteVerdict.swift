@@ -80,7 +80,7 @@ package struct PendingWrite {
     package var bytes: Int
     /// False for one that Redis runs on a full node, for a share of a write that other cores run too, and while a pause forbids eviction.
     package var isRefusable = true
-    /// It comes from another region, and `maxmemory` is passed only by what cannot go before such writes have arrived.
+    /// It comes from another region, and `maxmemory` is passed at most by what cannot go before such writes have arrived.
     package var isExcused = false
     /// The key groups with limits that it adds data to.
     package var groups: [Int] = []

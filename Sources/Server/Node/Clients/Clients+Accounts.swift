@@ -20,7 +20,13 @@ extension Clients {
     }
 
     func mayEvictClient(_ index: ConnectionIndex) -> Bool {
-        connections[index].countedBytes > 0 && !connections[index].flags.contains(.noEvict)
+        connections[index].countedBytes > 0
+            && connections[index].flags.isDisjoint(with: [.noEvict, .regionLink])
+    }
+
+    /// A region's link bounds its own input, and would send again whatever a client's limit refuses.
+    func inputBytesMax(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Int {
+        connections[index].flags.contains(.regionLink) ? 1 << 30 : base.tuning.queryBufferLimit
     }
 
     func coreWithLargerClient(_ base: borrowing CoreBase) -> CoreID? {

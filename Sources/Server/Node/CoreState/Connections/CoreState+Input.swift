@@ -33,7 +33,7 @@ extension CoreState {
             flags, waitsOpenEnded: clients.connections[index].waitsOpenEnded, input: count, output: output,
             pausesAbove: base.tuning.blockedInputLimit,
             closesAbove: flags.contains(.authenticated)
-                ? base.tuning.queryBufferLimit : BeforeLogin.inputBytesMax)
+                ? clients.inputBytesMax(index, base) : BeforeLogin.inputBytesMax)
         if count == 0 { clients.connections[index].usedUpInput() }
         switch verdict {
         case .unchanged: break

@@ -45,11 +45,12 @@ extension CoreState {
         return nil
     }
 
-    /// Whether a link's writes find room on a node above `maxmemory`. Tombstones and buffers do not count against them: those go only
-    /// once the link's writes have arrived.
+    /// Whether a link's writes find room above a limit. Only `maxmemory` holds them up, since a full key group would stop all other keys
+    /// too. Tombstones and buffers do not count against them: those go only once the link's writes have arrived.
     func hasRoomForLink(_ index: ConnectionIndex) -> Bool {
-        clients.connections[index].flags.contains(.regionLink)
-            && own.pressure(base).used - own.memory.clientBytes - regions.tombstoneBytes
+        guard clients.connections[index].flags.contains(.regionLink) else { return false }
+        return base.tuning.maxMemory == 0
+            || own.pressure(base).used - own.memory.clientBytes - regions.tombstoneBytes
                 < base.tuning.maxMemory
     }
 }

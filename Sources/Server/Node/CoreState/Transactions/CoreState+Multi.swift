@@ -75,7 +75,9 @@ extension CoreState {
     {
         let transaction = clients.transaction(of: index, &base)
         let bytes = transaction.commands.body.requests.byteCount + call.arguments.bytes.byteCount
-        guard bytes <= min(base.tuning.queryBufferLimit, HopBatch.bytesMax) || clients.isPrimaryLink(index)
+        guard
+            bytes <= min(clients.inputBytesMax(index, base), HopBatch.bytesMax)
+                || clients.isPrimaryLink(index)
         else {
             base.statistics.counters.queryBufferLimitDisconnections += 1
             requestClose(clients.connections[index].socket)
