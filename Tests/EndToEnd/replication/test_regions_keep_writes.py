@@ -89,6 +89,11 @@ def test_what_builds_on_the_old_value_is_merged_or_refused(pair):
     network.heal()
     drain(east, west)
     assert ask(east, "GET", "m:n") == ask(west, "GET", "m:n") == b"17"
+    for old, new in [("007", "8"), ("12 ", "13"), (str(2**64 - 1), "0")]:
+        ask(east, "SET", "m:n", old)
+        assert say(east, "incr m:n 1") == [new]
+        drain(east, west)
+        assert ask(west, "GET", "m:n") == ask(east, "GET", "m:n")
 
 
 ACCOUNTS, QUEUES = [f"account{number}" for number in range(8)], ["queue0", "queue1"]
@@ -151,3 +156,14 @@ def test_a_full_passive_region_takes_no_part_of_a_transaction_and_gets_room_by_d
     ask(east, "DEL", *(f"filler{number}" for number in range(200)))
     drain(east)
     assert ask(west, "MGET", "{a}n", "{b}n") == [b"1", b"-1"] and ask(west, "DBSIZE") == 2
+
+
+@pytest.mark.parametrize("limit", [{"client_query_buffer_limit": "1mb"}, {"maxmemory_clients": "2mb"}, {"key_group": "g g: max 1mb"}], ids=str)
+def test_only_maxmemory_holds_up_a_link(pair, limit):
+    east, west, _ = pair(PASSIVE | limit)
+    drain(east)
+    for batch in range(2):
+        ask(east, "MSET", *(word for number in range(400) for word in (f"g:{batch}:{number}", "x" * 10_000)))
+    ask(east, "SET", "later", 1)
+    drain(east)
+    assert ask(west, "DBSIZE") == 801

@@ -135,11 +135,14 @@ package final class RegionWriter {
             if write == .expiry {
                 state.expire(at: deadline, stamp: stamp)
                 isRecorded = true
-            } else if write == .increment, let sum = Decimal.parse(shard.value(of: id)) {
-                let old = state.visible(at: now) ?? []
+            } else if write == .increment, let sum = Decimal.parse(shard.value(of: id)),
+                // Memcached's `incr` also counts on from texts such as 007, which increments cannot be added to.
+                case let text = state.visible(at: now) ?? [],
+                let old = text.isEmpty ? 0 : Decimal.parse(text.span.raw)
+            {
                 // An evicted key's deadline went with it.
                 if state.deadline != deadline { state.expire(at: deadline, stamp: stamp) }
-                isRecorded = state.add(sum &- (Decimal.parse(old.span.raw) ?? 0), at: stamp)
+                isRecorded = state.add(sum &- old, at: stamp)
             }
             if !isRecorded { state.set([], tag: shard.tag(of: id).rawValue, deadline: deadline, at: stamp) }
         } else {
