@@ -170,7 +170,6 @@ extension Reply {
     var items: [Reply]? { if case .array(let items) = self { items } else { nil } }
     var bytes: [UInt8]? { if case .bulk(let bytes) = self { bytes } else { nil } }
     var string: String? { bytes.map { String(decoding: $0, as: UTF8.self) } }
-    var number: Int? { if case .integer(let number) = self { Int(number) } else { nil } }
     var failure: String? {
         if case .error(let text) = self { String(decoding: text.prefix(300), as: UTF8.self) } else { nil }
     }

@@ -271,7 +271,3 @@ import Wire
     /// After `.finished`.
     package func writeReply(to reply: inout ReplyWriter) { withOutput { reply.raw($0) } }
 }
-
-extension RawSpan {
-    func append(to array: inout [UInt8]) { unsafe withUnsafeBytes { unsafe array.append(contentsOf: $0) } }
-}

@@ -19,8 +19,6 @@ package struct CommitProbe: Sendable {
     package static let commitBytes = 1024
     /// Commits of each way, at most.
     package static let roundsMax = 12
-    /// Bytes of all commits.
-    package static let bytesMax = 2 * roundsMax * commitBytes
     /// When so much time has been spent, no other round begins.
     package static let budgetNanos: UInt64 = 50_000_000
     /// The least that a commit has to be faster by: below it, what is measured is chance.

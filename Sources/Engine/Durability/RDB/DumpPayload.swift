@@ -13,10 +13,6 @@ package enum DumpPayload {
     private static var tagListMark: UInt8 { 0xF9 }
 
     /// Appends the payload of a string.
-    package static func append(string: RawSpan, compressing: Bool, to buffer: inout ByteBuffer) {
-        append(string: string, tag: [], compressing: compressing, to: &buffer)
-    }
-
     package static func append(
         string: RawSpan, tag: ItemTag, tags: TagList = TagList(), compressing: Bool,
         to buffer: inout ByteBuffer

@@ -84,11 +84,7 @@ extension RDBCursor {
     /// - Parameters:
     ///   - version: of the file.
     ///   - passing: whether to pass over values of types that are not held, instead of refusing them.
-    package mutating func item(version: Int, passing: Bool = false) throws(RDBError) -> RDBItem {
-        try item(version: version, HashTemplates(), passing: passing, wholeBytesMax: nil)
-    }
-
-    /// - Parameter wholeBytesMax: if set, it stops before a long string, and before a collection of more bytes than this.
+    ///   - wholeBytesMax: if set, it stops before a long string, and before a collection of more bytes than this.
     mutating func item(version: Int, _ templates: HashTemplates, passing: Bool, wholeBytesMax: Int?)
         throws(RDBError) -> RDBItem
     {

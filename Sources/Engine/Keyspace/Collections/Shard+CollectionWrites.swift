@@ -106,12 +106,6 @@ extension Shard {
         return set.exists
     }
 
-    /// Creates an empty ordered map unless the key is there. False where there is no room.
-    package mutating func create(_ map: inout CollectionRef) -> Bool {
-        precondition(map.kind == .stream, "only an ordered map may be empty")
-        return map.exists || change(&map) { _, _ in .added } == .added
-    }
-
     /// Returns whether the member, field or key was there.
     package mutating func remove(_ key: RawSpan, from collection: inout CollectionRef) -> Bool {
         precondition(collection.kind != .list, "a list has no keys")

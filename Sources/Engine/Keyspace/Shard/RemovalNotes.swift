@@ -37,11 +37,7 @@ extension Shard {
     package var hasRemovals: Bool { !removals.notes.isEmpty }
 
     /// Hands over the keys noted since the last call, oldest first, and forgets them.
-    package mutating func takeRemovals(_ body: (DatabaseIndex, RawSpan) -> Void) {
-        takeRemovals(keys: body) { _, _, _ in }
-    }
-
-    /// The same, with the hash fields that have expired: database, key, field.
+    /// - Parameter fields: gets the hash fields that have expired: database, key, field.
     package mutating func takeRemovals(
         keys body: (DatabaseIndex, RawSpan) -> Void, fields: (DatabaseIndex, RawSpan, RawSpan) -> Void
     ) {

@@ -43,9 +43,6 @@ package struct SimulatedRing: RingDriver, ~Copyable {
     /// How peers name this ring.
     package var wakeHandle: WakeHandle { WakeHandle(rawValue: Int32(core)) }
 
-    /// Until when this core would wait if it had to: what its last turn was given.
-    package var nextDeadline: Instant? { world.cores[core].deadline }
-
     /// Buffers that the loop holds: 0 between turns in a loop that gives back what it takes.
     package var buffersOnLoan: Int { onLoan.count }
 

@@ -34,10 +34,4 @@ struct BoundedQueue<Element: BitwiseCopyable & Sendable>: Sendable {
         count &-= 1
         return element
     }
-
-    /// Forgets all.
-    mutating func removeAll() {
-        first = 0
-        count = 0
-    }
 }

@@ -64,8 +64,6 @@ struct TemplateSet: ~Copyable {
     /// What reports call them.
     private(set) var names: [String] = []
 
-    var count: Int { entries.count }
-
     mutating func append(_ template: borrowing RequestTemplate) {
         let first = pieces.count
         var route = template.route
