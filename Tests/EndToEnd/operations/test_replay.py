@@ -1,6 +1,7 @@
 """coronet bench --replay: what reaches the target, and in which order."""
 
 import contextlib
+import hashlib
 
 import pytest
 
@@ -103,6 +104,13 @@ def test_a_script_from_before_the_recording_is_reported_once(redis, start, log):
     ask(target, "SCRIPT", "LOAD", "return 137")
     result = replay(target, log)
     assert (result["replay"]["missingScriptLine"], result["errors"]) == (None, 0)
+
+
+def test_a_script_that_the_recording_loads_after_a_miss_is_not_reported(redis, start, log):
+    sha = hashlib.sha1(b"return 138").hexdigest()
+    record(redis, log, f"EVALSHA {sha} 0", 'SCRIPT LOAD "return 138"', f"EVALSHA {sha} 0")
+    result = replay(start(), log)
+    assert (result["replay"]["missingScriptLine"], result["errors"]) == (None, 1)
 
 
 def test_what_administers_a_server_or_logs_in_never_arrives(redis, log):

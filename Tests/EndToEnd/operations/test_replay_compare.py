@@ -5,9 +5,10 @@ import json
 import pytest
 
 from support.bench import FakeServer
-from support.replay import END, ask, endpoint, line_of, record, replay, replay_as_text
-from support.resp import words
+from support.replay import END, ask, endpoint, line_of, record, recorded, replay, replay_as_text
+from support.resp import encode, words
 from support.server import free_port
+from support.waiting import wait_for
 
 
 @pytest.fixture
@@ -73,6 +74,23 @@ def test_what_may_differ_is_no_difference(compare, protocol):
              "XADD stream * a 1", "XRANGE stream - +", "LLEN timed"]
     report = compare(lines, ours, theirs, ["--protocol", protocol, "--show-values"], status=0)["replay"]
     assert (report["differences"], report["compared"]) == ([], len(lines) + 1)
+
+
+def test_a_blocked_read_of_a_generated_id_is_no_difference(redis, node1, oracle, log):
+    with redis.connect() as waiter, recorded(redis, log):
+        waiter.send(encode("XREAD", "BLOCK", 0, "STREAMS", "stream", "$"))
+        wait_for(lambda: b"XREAD" in log.read_bytes())
+        ask(redis, "XADD", "stream", "*", "a", 1)
+    ask(oracle, "XADD", "stream", "9000000000000-0", "a", 0)
+    assert replay(node1, log, "--compare", endpoint(oracle))["replay"]["compared"] == 3
+
+
+@pytest.mark.parametrize("line", [
+    "EXPIRETIME timed", "PEXPIRETIME timed", "SORT set BY nosort", "MEMORY USAGE set", "COMMAND COUNT", "LOLWUT",
+])
+def test_deadlines_and_facts_about_a_server_may_differ(compare, line):
+    members = f"SADD set {' '.join(f'm{number}' for number in range(200))}"
+    assert compare([line], [members, "SET timed 1 EX 1000"], [members, "SET timed 1 EX 2000"], status=0)["replay"]["compared"] == 2
 
 
 def test_a_key_is_compared_in_full_again_once_it_is_deleted(compare, log):
