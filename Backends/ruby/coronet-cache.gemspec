@@ -2,7 +2,7 @@
 
 Gem::Specification.new do |spec|
   spec.name = "coronet-cache"
-  spec.version = "1.1.0"
+  spec.version = "1.2.0"
   spec.summary = "A Rails cache store that uses Coronet's leases and tags"
   spec.authors = ["The Coronet authors"]
   spec.license = "Apache-2.0"
