@@ -177,3 +177,10 @@ def test_a_refused_database_stops_the_run(redis, start, log):
     result = replay_as_text(target, log)
     assert result.code == 1 and "line 2" in result.errors
     assert ask(target, "DBSIZE") == 0
+
+
+def test_a_blocking_command_that_was_ended_takes_nothing_later(redis, node, log):
+    _, wait, push, _ = record(redis, log, "BRPOP KEY 0.001", "LPUSH KEY a").read_text().splitlines(keepends=True)
+    log.write_text("".join((wait.replace("0.001", "0") + push).replace("KEY", f"list:{number}") for number in range(50)))
+    assert replay(node, log)["replay"]["blockingCutShort"] == 50
+    assert ask(node, "DBSIZE") == 50

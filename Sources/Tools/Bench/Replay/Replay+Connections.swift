@@ -93,7 +93,12 @@ extension Replay {
         guard !overdue.isEmpty else { return }
         overdue.removeAll { $0.cutAt == nil }
         for track in overdue {
-            guard let cutAt = track.cutAt, cutAt <= now else { continue }
+            guard let cutAt = track.cutAt, cutAt <= now, let connection = track.current else { continue }
+            if connection.isEnding {
+                cut(track)
+                sendWaiting(of: track)
+                continue
+            }
             // The other server has served it, so this one should.
             if let comparison = track.sent.first?.comparison, let other = comparison.replies[1 - track.side],
                 other != .null,
@@ -102,8 +107,10 @@ extension Replay {
                 track.cutAt = now.advanced(byMillis: 2000)
                 continue
             }
-            cut(track)
-            sendWaiting(of: track)
+            // Until the server has closed its side, the command could still take what a later line pushes.
+            (connection.isEnding, track.cutAt) = (true, now.advanced(byMillis: 1000))
+            toEnd.append(connection)
+            unsettled += 1
         }
     }
 
@@ -123,6 +130,7 @@ extension Replay {
         guard let track = connection.track.take() else { return }
         track.connections[connection.endpoint] = nil
         if track.current === connection { track.current = nil }
+        if connection.isEnding { unsettled -= 1 }
         connection.state = .closed
         toClose.append(connection)
     }
@@ -130,6 +138,10 @@ extension Replay {
     /// The requests that it owed have failed. The client's next one opens another connection.
     mutating func lose(_ connection: ReplayConnection, _ reason: String) {
         guard let track = connection.track else { return }
+        if connection.isEnding {
+            cut(track)
+            return sendWaiting(of: track)
+        }
         let (name, isCurrent) = (endpoints[connection.endpoint].name, track.current === connection)
         if connection.state == .connecting || isCurrent && track.sent.first?.kind == .setup {
             failure = failure ?? OptionError("\(name): \(reason)")

@@ -69,6 +69,7 @@ extension Replay {
         }
         track.sent.removeFirst()
         lastProgress = now
+        if connection.isEnding { close(connection) }
         guard request.kind == .setup else { return finish(request, kind, reply, of: track) }
         guard kind == .error else { return }
         let what = request.line == 0 ? "cannot log in" : "cannot select the database of line \(request.line)"

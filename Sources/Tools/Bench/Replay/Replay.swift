@@ -63,6 +63,7 @@ struct Replay: ~Copyable {
     private var mapVersion = 0
     var toConnect: [ReplayConnection] = []
     var toSend: [ReplayConnection] = []
+    var toEnd: [ReplayConnection] = []
     var toClose: [ReplayConnection] = []
 
     static func open(_ options: BenchOptions, _ own: ReplayOptions, board: RunBoard) throws(OptionError)

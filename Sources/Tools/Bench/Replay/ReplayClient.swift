@@ -138,6 +138,8 @@ final class ReplayConnection {
     /// The start of a reply that is incomplete.
     var input = ByteBuffer()
     var parser = ReplyParser()
+    /// It has told the server that nothing more comes, to end a blocking command.
+    var isEnding = false
     /// It has subscribed, so it gets messages that answer nothing.
     var listens = false
     /// The subscription that it waits for has been refused.

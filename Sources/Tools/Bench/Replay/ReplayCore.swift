@@ -40,6 +40,10 @@ struct ReplayCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         for connection in exchange(&replay.toClose, with: []) where connection.socket != .none {
             ring.close(connection.socket)
         }
+        for connection in exchange(&replay.toEnd, with: [])
+        where connection.state == .open && connection.sending.isEmpty && connection.output.isEmpty {
+            ring.endSending(connection.socket)
+        }
         for connection in exchange(&replay.toConnect, with: []) where connection.state != .closed {
             var address = replay.endpoints[connection.endpoint].address
             address.security = replay.options.security
