@@ -82,6 +82,7 @@ def test_what_builds_on_the_old_value_is_merged_or_refused(pair):
         assert "under a region-prefix" in ask(east, *command.split())
         assert "under a region-prefix" in ask(east, "EVAL", "return redis.call(unpack(ARGV))", 0, *command.split())
         assert not isinstance(ask(east, *command.replace("m:n", "own").split()), ErrorReply)
+    assert ask(east, "SETRANGE", "m:n", 0, "") == 2
     for lines in [["append m:n 0 0 1", "1"], ["prepend m:n 0 0 1", "1"], ["ms m:n 1 MA", "1"], ["decr m:n 1"], ["ma m:n MD"]]:
         assert "under a region-prefix" in say(east, *lines)[0]
     assert say(east, "incr m:n 1") == say(west, "incr m:n 1") == ["11"]

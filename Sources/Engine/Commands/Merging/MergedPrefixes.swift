@@ -60,6 +60,8 @@ enum MergedWrite {
         // Another region could not invalidate a value with tags.
         case .leaseSet where Leases.tagsIndex(in: arguments) == nil: self = .value
         case .leaseExtend, .leaseRelease: self = .regional
+        // It changes nothing, and ends the key's lease.
+        case .setrange where arguments.count == 4 && arguments[3].isEmpty: self = .regional
         case .mcalter, .mcstore: self.init(item: command, arguments)
         default: return nil
         }
