@@ -178,12 +178,15 @@ package struct MemcachedSession: ~Copyable {
     @inline(never)
     private static func relayLine(_ mark: Unicode.Scalar, _ body: RawSpan, into text: inout ByteBuffer) {
         if mark == "-" {
-            // Clients recognise these two by their text.
+            // Clients recognise these by their text.
             if body.extracting(first: 7).spells("noauth ") {
                 return text.appendLine(RequestError.unauthenticated.text)
             }
             if body.extracting(first: 4).spells("oom ") {
                 return text.appendLine("SERVER_ERROR out of memory storing object")
+            }
+            if body.extracting(first: 29).spells("err unknown command 'flushdb'") {
+                return text.appendLine("CLIENT_ERROR flush_all not allowed")
             }
             text.append("SERVER_ERROR " as StaticString)
         }
