@@ -74,7 +74,10 @@ import Testing
     @Test func everyHonouredDirectiveReachesTheSettings() throws {
         // A value other than the default must change the typed settings: else nothing reads the directive.
         let others: [Directive.Group: [String: String]] = [
-            .network: ["bind": "10.0.0.1", "bind-source-addr": "10.0.0.1", "unixsocket": "/x"],
+            .network: [
+                "bind": "10.0.0.1", "bind-source-addr": "10.0.0.1", "unixsocket": "/x",
+                "memcached-unixsocket": "/x",
+            ],
             .process: ["dir": "/elsewhere"],
             .cores: ["cpus": "3"], .memory: ["value-compression-max-size": "1kb", "key-group": "x x"],
             .cluster: [
