@@ -184,3 +184,15 @@ def test_a_blocking_command_that_was_ended_takes_nothing_later(redis, node, log)
     log.write_text("".join((wait.replace("0.001", "0") + push).replace("KEY", f"list:{number}") for number in range(50)))
     assert replay(node, log)["replay"]["blockingCutShort"] == 50
     assert ask(node, "DBSIZE") == 50
+
+
+@pytest.mark.parametrize("lines", [
+    [(0, "MULTI"), (0, "INCR a")], [(0, "MULTI"), (0, "RESET"), (0, "INCR a")],
+    [(0, "MULTI"), (0, "INCRBY a 5"), (2, "WATCH b"), (2, "DECRBY a 4")],
+    [(0, "WATCH a"), (0, "SET a 0"), (0, "QUIT"), (0, "MULTI"), (0, "INCR a"), (0, "EXEC")],
+], ids=["end", "reset", "later", "watch"])
+def test_what_a_client_has_left_behind_does_not_affect_the_next_on_its_address(node, log, lines):
+    quoted = [(second, " ".join(f'"{word}"' for word in command.split())) for second, command in lines]
+    log.write_text("".join(f"{1700000000 + second}.000000 [0 127.0.0.1:5000] {words}\n" for second, words in quoted))
+    assert replay(node, log)["errors"] == 0
+    assert ask(node, "GET", "a") == b"1"

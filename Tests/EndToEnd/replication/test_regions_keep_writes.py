@@ -78,7 +78,8 @@ def test_what_builds_on_the_old_value_is_merged_or_refused(pair):
     ask(east, "SET", "m:n", 10)
     drain(east, west)
     network.cut()
-    for command in ["INCRBYFLOAT m:n 1", "INCREX m:n BYFLOAT 1", "APPEND m:n 1", "SETRANGE m:n 0 1", "SETBIT m:n 7 0", "BITFIELD m:n INCRBY u8 0 1"]:
+    changes = ["APPEND m:n 1", "SETRANGE m:n 0 1", "SETBIT m:n 7 0", "BITFIELD m:n INCRBY u8 0 1"]
+    for command in ["INCRBYFLOAT m:n 1", "INCREX m:n BYFLOAT 1", *changes]:
         assert "under a region-prefix" in ask(east, *command.split())
         assert "under a region-prefix" in ask(east, "EVAL", "return redis.call(unpack(ARGV))", 0, *command.split())
         assert not isinstance(ask(east, *command.replace("m:n", "own").split()), ErrorReply)
@@ -113,7 +114,8 @@ def transfers(chance):
 
 def test_a_passive_region_shows_whole_transactions(pair):
     rights = "on >secret +region +region.apply +region.merge +set +del +rename +restore +restore.piece +tag.apply +select +scan +info ~*"
-    east, west, _ = pair({**PASSIVE, "user": ["link", *rights.split()], "cpus": "0-2", "cpu_pinning": "no"}, masteruser="link", masterauth="secret")
+    east, west, _ = pair({**PASSIVE, "user": ["link", *rights.split()], "cpus": "0-2", "cpu_pinning": "no"},
+                               masteruser="link", masterauth="secret")
     drain(east)
     read = [("MULTI",), ("MGET", *ACCOUNTS, "{a}pair", "{b}pair"), *(("LLEN", queue) for queue in QUEUES)]
     seen = set()
@@ -159,7 +161,9 @@ def test_a_full_passive_region_takes_no_part_of_a_transaction_and_gets_room_by_d
     assert ask(west, "MGET", "{a}n", "{b}n") == [b"1", b"-1"] and ask(west, "DBSIZE") == 2
 
 
-@pytest.mark.parametrize("limit", [{"client_query_buffer_limit": "1mb"}, {"maxmemory_clients": "2mb"}, {"key_group": "g g: max 1mb"}], ids=str)
+@pytest.mark.parametrize("limit", [
+    {"client_query_buffer_limit": "1mb"}, {"maxmemory_clients": "2mb"}, {"key_group": "g g: max 1mb"},
+], ids=str)
 def test_only_maxmemory_holds_up_a_link(pair, limit):
     east, west, _ = pair(PASSIVE | limit)
     drain(east)

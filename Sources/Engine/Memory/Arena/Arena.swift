@@ -132,7 +132,9 @@ import Synchronization
     @usableFromInline package var committedBytes: Int { (heldPages + dirtyPages) * Arena.pageBytes }
 
     /// Bytes that no block has ever covered: certain room, in one piece.
-    @usableFromInline package var untouchedBytes: Int { max(0, Int(pageLimit) - Int(frontier)) * Arena.pageBytes }
+    @usableFromInline package var untouchedBytes: Int {
+        max(0, Int(pageLimit) - Int(frontier)) * Arena.pageBytes
+    }
 
     /// Bytes of pages that blocks may use.
     @usableFromInline package var limitBytes: Int { Int(pageLimit) * Arena.pageBytes }

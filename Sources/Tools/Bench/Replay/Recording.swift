@@ -29,7 +29,7 @@ struct Recording: ~Copyable {
     /// - Parameter path: `-` is the standard input.
     static func open(_ path: String) throws(OptionError) -> Recording {
         // Unsafe: the call only reads the path.
-        let opened = unsafe path == "-" ? dup(0) : Glibc.open(path, O_RDONLY | O_CLOEXEC)
+        let opened = unsafe path == "-" ? dup(0) : Glibc.open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
         guard opened >= 0 else { throw OptionError("cannot read \(path): \(errorName(errno))") }
         return Recording(path: path, descriptor: opened)
     }

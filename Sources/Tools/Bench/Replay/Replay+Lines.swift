@@ -11,12 +11,14 @@ extension Replay {
         let (ranges, address) = (line.ranges, line.client)
         let words = line.bytes.bytes
         let arguments = Arguments(bytes: words, ranges: ranges.span)
-        let command = commands.find(arguments)
+        let (command, isShared) = (commands.find(arguments), line.sender == .unixSocket)
+        guard endAbandonedTransactions(before: line.micros) else { return false }
         guard !command.isLeftOut else {
             report.leftOut[command.name, default: 0] += 1
+            if command.id == .reset || command.id == .quit, !isShared { forgetState(of: address) }
             return true
         }
-        let (blocks, isShared) = (command.blocks(arguments), line.sender == .unixSocket)
+        let blocks = command.blocks(arguments)
         // Messages get a connection of their own. So does a wait on a Unix socket, whose clients cannot be told apart.
         let isApart = blocks && isShared && clientsByName[address]?.multis.isEmpty != false
         let name = address &+ (command.subscribes ? 1 : isApart ? 2 : 0)
@@ -32,7 +34,7 @@ extension Replay {
         var request = ReplayRequest(
             kind: command.subscribes ? .subscription : blocks && client.multis.isEmpty ? .blocking : .plain,
             line: recording.lineNumber, command: command, due: own.speed == nil ? now : due,
-            database: line.database)
+            database: command.subscribes ? 0 : line.database)
         let keys = command.keyIndices(in: arguments)
         request.keyCount = keys?.count ?? 0
         if command.callsByName, keys != nil { request.script = arguments[1].copied().hashValue }
@@ -42,14 +44,12 @@ extension Replay {
         }
         if let number = client.multis.first, client.queuedRules == nil {
             begin(at: number, before: request, of: client)
+            transactions.append((client, line.micros))
         }
         var rule = compares ? rule(for: command, keys: keys, arguments) : .exact
         request.isQueued = client.queuedRules != nil
         if command.id == .exec || command.id == .discard {
-            if let rules = client.queuedRules.take() {
-                client.multis.removeFirst()
-                rule = .each(rules)
-            }
+            if let rules = endTransaction(of: client) { rule = .each(rules) }
             client.hasState = false
         } else if request.isQueued {
             if compares { client.queuedRules?.append(exchange(&rule, with: .exact)) }
@@ -67,17 +67,7 @@ extension Replay {
         return true
     }
 
-    private mutating func begin(at number: Int, before first: ReplayRequest, of client: ReplayClient) {
-        let (bytes, ranges) = (Array("MULTI".utf8), [ArgumentRange(offset: 0, length: 5)])
-        let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
-        var request = first
-        (request.kind, request.line, request.command) = (.plain, number, commands.find(arguments))
-        (request.keyCount, request.script) = (0, nil)
-        add(request, arguments, rule: .exact, of: client)
-        client.queuedRules = []
-    }
-
-    private mutating func add(
+    mutating func add(
         _ request: ReplayRequest, _ arguments: borrowing Arguments, rule: ReplyRule, of client: ReplayClient
     ) {
         var request = request
@@ -169,6 +159,7 @@ extension Replay {
         let client = ReplayClient(name: name, sides: compares ? 2 : 1)
         if let place {
             clientsByName[clients[place].name] = nil
+            _ = endTransaction(of: clients[place])
             for track in clients[place].tracks {
                 if track.isBlocked { cut(track) }
                 for connection in track.connections.values { close(connection) }

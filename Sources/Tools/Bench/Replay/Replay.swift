@@ -42,6 +42,8 @@ struct Replay: ~Copyable {
     /// Where the search for a client whose connections can be taken goes on.
     var clientCursor = 0
     var lastClient: ReplayClient?
+    /// Those that are being sent, with the recorded times of their first commands, oldest first.
+    var transactions: [(client: ReplayClient, micros: UInt64)] = []
     /// Requests that are neither answered nor blocked, and their bytes.
     var unsettled = 0
     var unsettledBytes = 0
@@ -91,10 +93,14 @@ struct Replay: ~Copyable {
     /// After the events of a turn.
     mutating func advance() {
         takeMap()
-        if board.isStopped.load(ordering: .relaxed) { endRecording() }
+        if board.isStopped.load(ordering: .relaxed) { stop() }
         if unsettled == 0 { lastProgress = now }
         if now >= lastProgress.advanced(byMillis: GeneratorState.stallMillis) {
-            failure = OptionError("no reply for \(GeneratorState.stallMillis / 1000) s")
+            let silent = clients.lazy.flatMap(\.tracks).first { !$0.sent.isEmpty && !$0.isBlocked }
+            let place = silent?.sent.first.map {
+                " from \(endpoints[silent?.current?.endpoint ?? 0].name) to line \($0.line)"
+            }
+            failure = OptionError("no reply for \(GeneratorState.stallMillis / 1000) s\(place ?? "")")
         }
         cutOverdue()
         do { try readOn() } catch { failure = error }
@@ -127,6 +133,7 @@ struct Replay: ~Copyable {
                 case .end(let isCutOff):
                     report.isCutOff = isCutOff
                     endRecording()
+                    _ = endAbandonedTransactions(before: .max)
                 case .line:
                     if current.sender == .script {
                         report.scriptCommands += 1
@@ -153,6 +160,17 @@ struct Replay: ~Copyable {
         due = max(due, Instant(nanoseconds: origin.instant.nanoseconds + UInt64(offset)))
     }
 
+    /// At Ctrl-C, what has not been sent is dropped.
+    private mutating func stop() {
+        for track in clients.lazy.flatMap(\.tracks) {
+            while let request = track.waiting.first {
+                track.waiting.removeFirst()
+                settle(request)
+            }
+        }
+        endRecording()
+    }
+
     private mutating func endRecording() {
         guard !hasEnded else { return }
         (hasEnded, hasLine, report.lines) = (true, false, recording.lineNumber)
@@ -173,5 +191,8 @@ struct Replay: ~Copyable {
         // A node answers for a slot that has no owner.
         ownerOfSlot = map.table.owners.map { indices[$0 == SlotTable.nobody ? 0 : Int($0)] }
         primaries = Set(ownerOfSlot).sorted()
+        if compares, map.table.endpoints.contains(endpoints[0].name) {
+            failure = OptionError("--compare names the target itself")
+        }
     }
 }

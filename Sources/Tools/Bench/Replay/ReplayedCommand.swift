@@ -34,9 +34,13 @@ final class ReplayedCommand {
         isLeftOut =
             spec.flags.contains(.admin) || mayAdminister || spec.name.hasSuffix("|kill")
             || Self.leftOut.contains(String(spec.name.prefix { $0 != "|" }))
-        if tips.contains("nondeterministic_output") || Self.varying.contains(where: name.hasPrefix) {
+        if tips.contains("nondeterministic_output") || Self.varying.contains(where: name.hasPrefix)
+            || name.hasSuffix("|help")
+        {
             rule = .kind
-        } else if tips.contains("nondeterministic_output_order") {
+        } else if tips.contains("nondeterministic_output_order")
+            || spec.id == .pubsub && name.hasSuffix("channels")
+        {
             rule = .unordered(width: spec.id == .hgetall ? 2 : 1)
         }
     }
@@ -50,9 +54,10 @@ final class ReplayedCommand {
     var callsByName: Bool { id == .evalsha || id == .evalshaRO || id == .fcall || id == .fcallRO }
 
     private static let leftOut: Set<String> = [
-        "acl", "asking", "auth", "client", "cluster", "config", "hello", "migrate", "module", "quit",
+        "acl", "asking", "auth", "client", "cluster", "config", "hello", "migrate", "module", "pfdebug",
+        "pfselftest", "quit",
         "readonly",
-        "readwrite", "region", "reset", "role",
+        "readwrite", "region", "reset", "role", "trimslots",
     ]
 
     func blocks(_ arguments: borrowing Arguments) -> Bool {

@@ -120,7 +120,11 @@ extension Reply {
         }
         let start = text.prefix(200).prefix { $0 == 0x20 || $0 == 0x2D || (0x61...0x7A).contains($0 | 0x20) }
         let words = String(decoding: start, as: UTF8.self).split(separator: " ")
-        guard isFromScript else { return words.joined(separator: " ") }
+        guard isFromScript else {
+            // Some end with an argument that is not quoted.
+            let last = words.dropFirst(2).firstIndex { $0 == "option" || $0 == "argument" }
+            return words.prefix(last.map { $0 + 1 } ?? .max).joined(separator: " ")
+        }
         guard let code = words.first, code.count <= 16, code.allSatisfy(\.isUppercase) else {
             return "(the script's own)"
         }
