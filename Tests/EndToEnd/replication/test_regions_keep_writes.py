@@ -172,3 +172,13 @@ def test_only_maxmemory_holds_up_a_link(pair, limit):
     ask(east, "SET", "later", 1)
     drain(east)
     assert ask(west, "DBSIZE") == 801
+
+
+def test_a_write_to_a_database_that_the_peer_lacks_goes_into_no_other(pair):
+    east, west, _ = pair(PASSIVE | {"databases": 4})
+    ask(east, "SET", "a", "zero")
+    drain(east)
+    with east.connect() as client:
+        client.pipeline([("SELECT", 9), ("SET", "a", "nine")])
+    wait_for_state(east, "stopped")
+    assert ask(west, "GET", "a") == b"zero"

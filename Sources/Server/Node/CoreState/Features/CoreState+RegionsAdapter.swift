@@ -33,6 +33,17 @@ extension CoreState {
         return regions.refusal(of: command, arguments, from: sender)
     }
 
+    /// Ends a link that selects a database which is missing here, since the writes behind that would go into another one.
+    @inline(never)
+    mutating func endLinkWithoutDatabase(_ index: ConnectionIndex, _ arguments: Arguments) -> Progress? {
+        guard clients.connections[index].flags.contains(.regionLink), arguments.count == 2,
+            Decimal.parse(arguments[1]) ?? 0 >= (cluster.isOn ? 1 : base.tuning.databases)
+        else { return nil }
+        _ = refuse(index, StatIndex(.select), with: "ERR DB index is out of range")
+        clients.closeAfterReply(index)
+        return .stopAfter
+    }
+
     /// Why a link's transaction may not run any more: another link has taken over a slot since its commands were queued.
     func regionRefusal(_ index: ConnectionIndex, queued: borrowing HopBatch.Body) -> String? {
         for place in queued.requests.indices {
