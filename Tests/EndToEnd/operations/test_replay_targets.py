@@ -1,5 +1,6 @@
 """coronet bench --replay to a Unix socket, with TLS and a user, to a cluster and through the proxy."""
 
+import hashlib
 import json
 
 import pytest
@@ -67,6 +68,21 @@ def test_a_cluster(redis, node1, nodes, log, compares):
     assert (result["errors"], result["moved"]) == (0, 0), result["errorSamples"]
     assert all(node.run("DBSIZE") for node in nodes)
     assert_same_keys(redis, *nodes)
+
+
+def test_a_cluster_gets_watches_channels_and_scripts_where_their_keys_are(redis, nodes, tmp_path):
+    sha = hashlib.sha1(b"return(1)").hexdigest()
+    forms = ["WATCH {}", "SPUBLISH {} 1", "MEMORY USAGE {}", f"EVALSHA {sha} 1 {{}}"]
+    log = record(redis, tmp_path / "keys.log", "EVAL return(1) 1 a", *(form.format(key) for form in forms for key in "abc"))
+    result = replay(nodes[0], log, "--cluster")
+    assert result["errors"] == 0, result["errorSamples"]
+
+
+def test_a_subscriber_needs_no_ping(node, tmp_path):
+    ask(node, "ACL", "SETUSER", "listener", "on", ">secret", "allchannels", "+subscribe")
+    (log := tmp_path / "one.log").write_text('1700000000.000000 [0 127.0.0.1:5000] "SUBSCRIBE" "news"\n')
+    result = replay(node, log, "--user", "listener", "--password", "secret")
+    assert (result["errors"], result["commands"]["subscribe"]["operations"]) == (0, 1)
 
 
 def test_a_flush_goes_to_every_primary(redis, nodes, log, tmp_path):

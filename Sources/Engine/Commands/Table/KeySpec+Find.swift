@@ -63,6 +63,19 @@ extension CommandID {
             ? movableKeyIndices(in: arguments) : profile.keyIndices(argumentCount: arguments.count)
     }
 
+    /// The arguments whose slots say which node of a cluster runs a request. WATCH, MEMORY USAGE and shard channels have some too.
+    package func slotKeyIndices(in arguments: borrowing Arguments) -> KeyIndices {
+        let isUsage = self == .memory && arguments.count > 2 && arguments[1].spells("usage")
+        let model: CommandID =
+            switch self {
+            case .watch, .ssubscribe, .sunsubscribe: .mget
+            case .spublish: .get
+            case .clusterscan where !arguments[1].spells("0"): .get
+            default: isUsage ? .object : self
+            }
+        return model.keyIndices(in: arguments)
+    }
+
     private func movableKeyIndices(in arguments: borrowing Arguments) -> KeyIndices {
         // MIGRATE finds and locks its keys itself.
         guard self != .migrate else { return .none }

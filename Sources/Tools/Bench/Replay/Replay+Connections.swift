@@ -6,7 +6,7 @@ import Wire
 extension Replay {
     /// Sends the waiting requests that cannot overtake earlier ones.
     mutating func sendWaiting(of track: ReplayTrack) {
-        while !track.isHeld, let request = track.waiting.first,
+        while !track.isHeld, var request = track.waiting.first,
             track.sent.isEmpty || track.current?.endpoint == request.endpoint
         {
             guard let connection = connection(of: track, to: request.endpoint) else { continue }
@@ -31,6 +31,7 @@ extension Replay {
                 connection.output.append(Self.ping)
             }
             track.waiting.removeFirst()
+            request.due = max(request.due, track.unblockedAt)
             track.sent.append(request)
             guard request.command != nil else { continue }
             tally.bytesSent += UInt64(request.byteCount)
@@ -118,7 +119,7 @@ extension Replay {
     mutating func cut(_ track: ReplayTrack) {
         guard let request = track.sent.first, let connection = track.current else { return }
         track.sent.removeFirst()
-        (track.cutAt, blockedCount, lastProgress) = (nil, blockedCount - 1, now)
+        (track.cutAt, track.unblockedAt, blockedCount, lastProgress) = (nil, now, blockedCount - 1, now)
         if request.command != nil { report.cutShort += 1 }
         if let comparison = request.comparison { compare(.null, from: track.side, in: comparison) }
         close(connection)

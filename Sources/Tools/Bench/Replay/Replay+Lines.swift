@@ -5,6 +5,7 @@ import Wire
 // From a recorded line to the requests of its client.
 extension Replay {
     private static var uncertainKeysMax: Int { 1 << 20 }
+    private static var sharedScriptsMax: Int { 1000 }
 
     /// False if the line has to wait: for a connection, or in a comparison for the replies to other clients.
     mutating func take(_ line: borrowing MonitorLine) -> Bool {
@@ -56,15 +57,34 @@ extension Replay {
         } else if command.id == .watch || command.id == .unwatch || command.subscribes {
             client.hasState = command.id != .unwatch
         } else if command.isForAllShards, command.isWrite {
-            var copy = request
-            copy.command = nil
-            for endpoint in primaries where endpoint != request.endpoint {
-                copy.endpoint = endpoint
-                add(copy, arguments, to: client.tracks[0])
-            }
+            addForOtherPrimaries(arguments, like: request, of: client)
+        } else if options.cluster, command.id == .eval || command.id == .evalRO, keys != nil {
+            share(script: arguments[1], like: request, of: client)
         }
         add(request, arguments, rule: rule, of: client)
         return true
+    }
+
+    private mutating func addForOtherPrimaries(
+        _ arguments: borrowing Arguments, like request: ReplayRequest, of client: ReplayClient
+    ) {
+        var copy = request
+        copy.command = nil
+        for endpoint in primaries where endpoint != request.endpoint {
+            copy.endpoint = endpoint
+            add(copy, arguments, to: client.tracks[0])
+        }
+    }
+
+    /// On the source, one EVAL has loaded the script for all keys.
+    private mutating func share(script: RawSpan, like request: ReplayRequest, of client: ReplayClient) {
+        let bytes = Array("SCRIPTLOAD".utf8) + script.copied()
+        guard sharedScripts.count < Self.sharedScriptsMax, sharedScripts.insert(bytes.hashValue).inserted
+        else { return }
+        let ranges = [0..<6, 6..<10, 10..<bytes.count].map {
+            ArgumentRange(offset: UInt32($0.lowerBound), length: UInt32($0.count))
+        }
+        addForOtherPrimaries(Arguments(bytes: bytes.span.raw, ranges: ranges.span), like: request, of: client)
     }
 
     mutating func add(

@@ -54,7 +54,7 @@ extension Replay {
         }
         if request.kind == .subscription {
             // A refusal is followed by the PING's reply, which is an error if the user may not run that either.
-            if kind == .error, !connection.hasRefusal {
+            if kind == .error, !connection.hasRefusal, !reply.text.lowercased().contains("'ping'") {
                 connection.hasRefusal = true
                 if let command = request.command { count(error: reply, of: command) }
                 return
@@ -80,7 +80,7 @@ extension Replay {
     mutating func finish(_ request: ReplayRequest, _ kind: ReplyKind, _ reply: RawSpan, of track: ReplayTrack)
     {
         if request.kind == .blocking {
-            (track.cutAt, blockedCount) = (nil, blockedCount - 1)
+            (track.cutAt, track.unblockedAt, blockedCount) = (nil, now, blockedCount - 1)
         } else {
             settle(request)
         }

@@ -55,6 +55,8 @@ struct Replay: ~Copyable {
     var slowest: UInt64 = 0
     /// Hashes of the keys that chance or a clock has changed.
     var uncertainKeys: Set<Int> = []
+    /// Hashes of the scripts that all primaries have been given.
+    var sharedScripts: Set<Int> = []
 
     // MARK: Servers
     /// The server to compare with is the first.

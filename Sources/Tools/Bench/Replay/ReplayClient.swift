@@ -87,6 +87,8 @@ final class ReplayTrack {
     var connections: [Int: ReplayConnection] = [:]
     /// When its blocking command is given up.
     var cutAt: Instant?
+    /// When its last blocking command has ended. No later request counts as due before.
+    var unblockedAt = Instant.past
 
     init(side: Int) { self.side = side }
 

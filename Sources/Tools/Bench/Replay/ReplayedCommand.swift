@@ -72,7 +72,7 @@ final class ReplayedCommand {
 
     func keyIndices(in arguments: borrowing Arguments) -> KeyIndices? {
         guard let id, CommandTable.profile(of: id).accepts(argumentCount: arguments.count) else { return nil }
-        return id.keyIndices(in: arguments)
+        return id.slotKeyIndices(in: arguments)
     }
 }
 

@@ -12,7 +12,7 @@ extension CoreState {
     mutating func redirection(of call: borrowing Call, usesOtherPort: Bool) -> String? {
         var keys = NeededKeys()
         note(call.command, call.arguments, in: &keys)
-        let first = routedKeys(call.command, call.arguments)[0]
+        let first = call.command.slotKeyIndices(in: call.arguments)[0]
         var request = RoutingTable.Request(slot: Int(Slot.of(key: call.arguments[first]).rawValue))
         request.isWrite = base.commands.profile(of: call.command).flags.contains(.write)
         // The call has been admitted with what its connection had said.
@@ -23,7 +23,7 @@ extension CoreState {
     }
 
     func note(_ command: CommandID, _ arguments: Arguments, in keys: inout NeededKeys) {
-        for index in routedKeys(command, arguments) { keys.names.insert(arguments[index].copied()) }
+        for index in command.slotKeyIndices(in: arguments) { keys.names.insert(arguments[index].copied()) }
         if command.readsUndeclaredKeys(arguments) { keys.hasUnknown = true }
     }
 

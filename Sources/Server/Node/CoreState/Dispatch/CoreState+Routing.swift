@@ -75,19 +75,6 @@ extension CoreState {
             || clients.connections[connection].id == cluster.routes.importClient
     }
 
-    /// WATCH, MEMORY USAGE and shard channels have slots, although they begin on the connection's core.
-    func routedKeys(_ command: CommandID, _ arguments: Arguments) -> KeyIndices {
-        let isUsage = command == .memory && arguments.count > 2 && arguments[1].spells("usage")
-        let model: CommandID =
-            switch command {
-            case .watch, .ssubscribe, .sunsubscribe: .mget
-            case .spublish: .get
-            case .clusterscan where !arguments[1].spells("0"): .get
-            default: isUsage ? .object : command
-            }
-        return model.keyIndices(in: arguments)
-    }
-
     /// For any number of keys but exactly one.
     @inline(never)
     private mutating func checkKeys(
@@ -103,7 +90,7 @@ extension CoreState {
         if let error = command.crossSlotPatternError(arguments) {
             return redirect(connection, command, error)
         }
-        let keys = routedKeys(command, arguments)
+        let keys = command.slotKeyIndices(in: arguments)
         guard let first = keys.first else { return nil }
         let slot = Slot.of(key: arguments[first])
         for index in keys.dropFirst() where Slot.of(key: arguments[index]) != slot {
@@ -231,7 +218,7 @@ extension CoreState {
         if call.command == .watch { return nil }
         var flags = call.flags.union(.checksKeys)
         if clients.connections[connection].flags.contains(.corePort) { flags.insert(.redirectsToCore) }
-        let hash = own.shard.hash(call.arguments[routedKeys(call.command, call.arguments)[0]])
+        let hash = own.shard.hash(call.arguments[call.command.slotKeyIndices(in: call.arguments)[0]])
         let checked = Call(
             call.command, call.arguments, hash: hash, database: call.database, now: call.now, flags: flags)
         let profile = base.commands.profile(of: call.command)
@@ -250,7 +237,7 @@ extension CoreState {
         for index in 0..<body.requests.count {
             let request = body.requests[index]
             if base.commands.profile(of: request.command).flags.contains(.pubsub) { continue }
-            if !routedKeys(request.command, body.arguments(of: request)).isEmpty { return false }
+            if !request.command.slotKeyIndices(in: body.arguments(of: request)).isEmpty { return false }
         }
         return true
     }
@@ -301,7 +288,7 @@ extension CoreState {
         for place in queued.requests.indices {
             let request = queued.requests[place]
             let arguments = queued.arguments(of: request)
-            for index in routedKeys(request.command, arguments) { body(arguments[index]) }
+            for index in request.command.slotKeyIndices(in: arguments) { body(arguments[index]) }
         }
     }
 }
