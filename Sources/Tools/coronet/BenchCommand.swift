@@ -149,6 +149,9 @@ struct BenchCommand: ParsableCommand {
     }
 
     func run() throws {
+        if let json, json != "-", json == replay.replay {
+            throw ValidationError("--json would overwrite the recording.")
+        }
         throw ExitCode(BenchProgram.run(options))
     }
 

@@ -23,17 +23,28 @@ extension Replay {
         // Messages get a connection of their own. So does a wait on a Unix socket, whose clients cannot be told apart.
         let isApart = blocks && isShared && clientsByName[address]?.multis.isEmpty != false
         let name = address &+ (command.subscribes ? 1 : isApart ? 2 : 0)
-        guard !compares || unsettled == 0 || lastClient?.name == name, let client = client(named: name) else {
+        if unsettled == 0 { holdsOthers = compares }
+        guard !holdsOthers || unsettled == 0 || lastClient?.name == name, let client = client(named: name)
+        else {
             return false
         }
         (lastClient, client.lastLine) = (client, recording.lineNumber)
+        // Unpaced, other clients would overtake the loading of their scripts, or a flush.
+        if command.isForAllShards, command.isWrite, own.speed == nil { holdsOthers = true }
         // A server shows a transaction's commands when EXEC runs them. MULTI waits for those, whose keys say where it goes.
         if command.id == .multi, arguments.count == 1 {
-            if client.multis.count < (isShared ? 64 : 1) { client.multis.append(recording.lineNumber) }
+            if client.multis.count < (isShared ? 64 : 1) {
+                client.multis.append((recording.lineNumber, line.database))
+            }
             return true
         }
+        // On a Unix socket, a line in another database is another client's.
+        let multi = client.multis.firstIndex {
+            !isShared || $0.database == line.database || command.id == .select
+        }
+        let isQueued = multi != nil || client.queuedRules != nil
         var request = ReplayRequest(
-            kind: command.subscribes ? .subscription : blocks && client.multis.isEmpty ? .blocking : .plain,
+            kind: command.subscribes ? .subscription : blocks && !isQueued ? .blocking : .plain,
             line: recording.lineNumber, command: command, due: own.speed == nil ? now : due,
             database: command.subscribes ? 0 : line.database)
         let keys = command.keyIndices(in: arguments)
@@ -43,12 +54,13 @@ extension Replay {
         if options.cluster, client.queuedRules == nil, let keys, !keys.isEmpty {
             request.endpoint = ownerOfSlot[Int(Slot.of(key: arguments[keys[0]]).rawValue)]
         }
-        if let number = client.multis.first, client.queuedRules == nil {
-            begin(at: number, before: request, of: client)
+        if let multi, client.queuedRules == nil {
+            client.multis.swapAt(0, multi)
+            begin(at: client.multis[0].line, before: request, of: client)
             transactions.append((client, line.micros))
         }
         var rule = compares ? rule(for: command, keys: keys, arguments) : .exact
-        request.isQueued = client.queuedRules != nil
+        request.isQueued = isQueued
         if command.id == .exec || command.id == .discard {
             if let rules = endTransaction(of: client) { rule = .each(rules) }
             client.hasState = false

@@ -28,7 +28,7 @@ extension Replay {
             var request = ReplayRequest(
                 kind: .plain, due: now, endpoint: client.tracks[0].endpoint ?? primaries[0])
             request.isQueued = true
-            let number = client.multis[0]
+            let number = client.multis[0].line
             let rules = endTransaction(of: client) ?? []
             insert("EXEC", at: number, like: request, rule: .each(rules), of: client)
             (lastClient, client.hasState) = (client, false)

@@ -11,6 +11,8 @@ struct Replay: ~Copyable {
     /// since it is how far one client can get ahead of another.
     static var pacedWindow: Int { 65_536 }
     static var unpacedWindow: Int { 2048 }
+    /// A comparison keeps the faster server's replies.
+    static var comparedWindow: Int { 32 }
     static var windowBytes: Int { 16 << 20 }
 
     let options: BenchOptions
@@ -42,6 +44,8 @@ struct Replay: ~Copyable {
     /// Where the search for a client whose connections can be taken goes on.
     var clientCursor = 0
     var lastClient: ReplayClient?
+    /// No other client goes on before all requests are settled.
+    var holdsOthers = false
     /// Those that are being sent, with the recorded times of their first commands, oldest first.
     var transactions: [(client: ReplayClient, micros: UInt64)] = []
     /// Requests that are neither answered nor blocked, and their bytes.
@@ -145,7 +149,9 @@ struct Replay: ~Copyable {
                 }
                 guard hasLine else { continue }
             }
-            guard due <= now, unsettled < (own.speed == nil ? Self.unpacedWindow : Self.pacedWindow),
+            let window =
+                compares ? Self.comparedWindow : own.speed == nil ? Self.unpacedWindow : Self.pacedWindow
+            guard due <= now, unsettled < window,
                 unsettledBytes < Self.windowBytes, take(current)
             else { return }
             hasLine = false

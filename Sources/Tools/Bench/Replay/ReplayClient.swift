@@ -9,7 +9,7 @@ final class ReplayClient {
     /// The line that it has sent last.
     var lastLine = 0
     /// The lines of the MULTIs whose EXEC has not come. Only a Unix socket can have several.
-    var multis: [Int] = []
+    var multis: [(line: Int, database: Int)] = []
     /// The rules for the replies of the transaction that is being sent; nil outside one.
     var queuedRules: [ReplyRule]?
     /// It has watched keys or subscribed, so its connections cannot serve another client.

@@ -3,6 +3,7 @@ import Hooks
 import Keyspace
 import MemoryBudget
 import Regions
+import Service
 import Wire
 
 // A core of a region is in use from its start, so it never leaves `active`.
