@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from harness import comparison, results
-from support import settings
+from support import peers, settings
 from support.replay import ask, record
 from support.server import Server
 
@@ -40,6 +40,13 @@ def test_each_repetition_starts_from_the_snapshot(source, tmp_path):
     assert [[each.metrics["errors"] for each in result.measurements] for result in (seeded, empty)] == [[1, 1, 1], [0, 0, 0]]
     with pytest.raises(comparison.Incomparable, match="in common"):
         comparison.compare(empty, seeded)
+
+
+def test_a_peer_that_cannot_load_the_snapshot_is_left_out(source, tmp_path):
+    with Server(binary=peers.valkey9()) as valkey:
+        ask(valkey, "SAVE")
+        options = ["--replay", source / "traffic.log", "--snapshot", valkey.directory / "dump.rdb", "--server", "coronet,redis"]
+        assert {each.server for each in measured(tmp_path / "out.json", *options).measurements} == {"coronet"}
 
 
 def test_a_build_that_refuses_requests_is_worse(source, tmp_path):

@@ -2,11 +2,15 @@
 
 import hashlib
 import json
+import re
 import subprocess
+import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+
+from support.server import ServerFailed
 
 from ..load import Generator, LoadFailed
 from ..results import Measurement
@@ -45,8 +49,15 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
     for server in servers:
         if snapshot := cell.options["snapshot"]:
             (server.directory / "dump.rdb").symlink_to(snapshot)
-        with server:
-            metrics, report = replayer.measure(server, cell.load, 0)
+        try:
+            with server:
+                metrics, report = replayer.measure(server, cell.load, 0)
+        except ServerFailed:
+            # Redis and Valkey cannot read each other's newer snapshots.
+            if server.name not in ("redis", "valkey") or not re.search("RDB format version|Wrong signature", server.log_end(10)):
+                raise
+            print(f"left out, because it cannot load the snapshot: {server.name}", file=sys.stderr)
+            continue
         # Judged, because a build that refuses requests would otherwise look cheap.
         metrics |= {"errors": report["errors"], "requestsPerSuccess": 1 + report["errors"] / report["operations"]}
         yield Measurement(scenario.name, cell.name, server.name, run.repetition, metrics)
