@@ -193,6 +193,23 @@ def test_each_side_has_its_own_login_and_tls_with_the_documented_permissions(sta
     assert tool.events("verified")[0]["keys"] == 2 and not tool.events("note")
 
 
+def test_the_way_back_works_with_the_documented_permissions(start):
+    page = (settings.ROOT / "docs/migrating.md").read_text()
+    rules, further = (page.partition(words)[2].partition("`")[0].split() for words in ("source's user needs `", "old cache's user `"))
+    old, new = start(binary=settings.REDIS), start()
+    run(new, "SET session after EX 1000")
+    login = ["--replace", "--user", "import", "--password", "theirs"]
+    with old.connect() as client:
+        assert client.ask("ACL", "SETUSER", "import", "on", ">theirs", *rules) == b"OK"
+        assert "NOPERM" in run_import(old, new, *login, status=1)
+        assert client.ask("ACL", "SETUSER", "import", *further) == b"OK"
+    with following(old, new, *login) as tool:
+        tool.wait_until_caught_up()
+        run(new, "INCR visits")
+        tool.finish()
+    assert run(old, "GET session", "GET visits") == [b"after", b"1"]
+
+
 def test_it_does_not_finish_while_the_target_stands_still(start, redis):
     target = start()
     with following(target, redis, "--timeout", 2) as tool:

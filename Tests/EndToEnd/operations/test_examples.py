@@ -27,12 +27,14 @@ SERVERS = {
     r"coronet cluster local": "Cluster ready",
     r"coronet cluster publish": "published",
     r"redis-cli SUBSCRIBE": "subscribe",
+    r"redis-server": "Ready to accept connections",
     r"redis-sentinel": r"\+monitor",
     r"prometheus": "Server is ready to receive web requests",
     r"etcd ": "serving insecure client requests|serving client traffic insecurely",
 }
 # The test has no keyboard.
-WITHOUT_KEYS = {"coronet top": "coronet top --once", "--rate 50 ": "--rate 50 --yes "}
+WITHOUT_KEYS = {"coronet top": "coronet top --once", "--rate 50 ": "--rate 50 --yes ", "6379 --follow": "6379 --yes",
+                "10.0.0.2:11211": "10.0.0.2:11211 --yes"}
 # These read what an earlier command has written elsewhere, so they are repeated until that has arrived.
 READS = r"redis-cli .*\bH?GET "
 # The output shown for these has IDs, sizes or the effects of a load or a failure.
@@ -53,6 +55,10 @@ def cluster(*addresses):
 
 def until(condition):
     return f"until {condition}; do sleep 0.1; done"
+
+
+def redis(options):
+    return f"redis-server --save '' --protected-mode no --repl-diskless-sync-delay 0 {options} &"
 
 
 NODE = ["coronet node &"]
@@ -78,6 +84,15 @@ GIVEN = {
     "docs/limits.md": {"": NODE},
     "docs/memcached.md": {},
     "docs/memory.md": {"": NODE},
+    "docs/migrating.md": {
+        "": ["ip address add 10.0.0.1/32 dev lo", redis("--bind 10.0.0.1 127.0.0.1"), "redis-cli SET key value"],
+        "coronet bench": ["""echo '1700000000.000000 [0 127.0.0.1:50000] "GET" "key"' >traffic.log"""],
+        "coronet cluster import": [
+            "redis-cli -p 6380 SHUTDOWN", *cluster("10.0.1.1"), "ip address add 10.0.0.2/32 dev lo",
+            *(f"coronet memcached -l 10.0.0.{number} &" for number in (1, 2))],
+        "redis-cli -p 6379 FAILOVER": [until("redis-cli INFO replication | grep -q port=6380,state=online")],
+        "mkdir node-7100": [redis("--port 7000 --cluster-enabled yes"), "redis-cli -p 7000 CLUSTER ADDSLOTSRANGE 0 16383"],
+        "redis-cli -p 7100 CLUSTER": [until("redis-cli -p 7100 INFO replication | grep -q master_link_status:up")]},
     "docs/monitoring.md": {},
     "docs/networking.md": {"": NODE},
     "docs/persistence.md": {
@@ -102,6 +117,7 @@ GIVEN = {
 }
 LEFT_OUT = {
     r"sudo |tuning/start|Tests/run|coronet-tune|addr2line": "it installs, builds or reads the host",
+    r"redis-cli .* monitor >": "it records until Ctrl-C",
     r"redis-cli MEMORY CURVE": "it needs a long load; memory/test_hit_ratio_curve.py has one",
     r"coronet cluster \w+ .*(tls-expected-peer-name|192\.0\.2\.1:6379 --strict)": "access/test_peer_names.py takes these steps",
 }
@@ -112,7 +128,6 @@ OTHER_PAGES = {
     "docs/contributing.md": "it builds and runs the tests",
     "docs/deployment.md": "it changes the host; `Tests/run package` installs the files",
     "docs/maintenance.md": "test_runbooks.py",
-    "docs/migrating.md": "replication/test_migrating_from_redis.py and cluster/test_import*.py",
     "docs/postgres.md": "it needs a database; caching/test_follow_postgres*.py have one",
     "docs/production.md": "test_production_guide.py",
     "docs/rotation.md": "cluster/test_cluster_config.py",

@@ -22,9 +22,11 @@ class Terminal:
     def read(self, until: str = "PROMPT") -> str:
         assert self.shell.stdout
         output = ""
-        while not (line := self.shell.stdout.readline()).startswith(until):
+        while until not in (line := self.shell.stdout.readline()):
             assert line, f"the command failed:\n{output}"
             output += line
+        # The output need not end with a line feed.
+        output += line.partition(until)[0]
         print(output)
         return output
 
