@@ -144,16 +144,19 @@ package struct RegionWelcome: Equatable, Sendable {
     var takesTransactions = true
     /// Its `maxmemory-policy` does not let every key go.
     var keepsKeys: Bool
+    /// The largest number if the node does not say.
+    var databaseCount: Int
 
-    init(history: String, role: RegionRole, kind: Kind, keepsKeys: Bool) {
+    init(history: String, role: RegionRole, kind: Kind, keepsKeys: Bool, databaseCount: Int) {
         self.history = history
         self.role = role
         self.kind = kind
         self.keepsKeys = keepsKeys
+        self.databaseCount = databaseCount
     }
 
     var words: [String] {
-        [history, "\(role.epoch)", role.active ?? "", kind.rawValue]
+        [history, "\(role.epoch)", role.active ?? "", kind.rawValue, "databases=\(databaseCount)"]
             + (takesTransactions ? ["transactions"] : []) + (keepsKeys ? ["keeps-keys"] : [])
     }
 
@@ -161,7 +164,10 @@ package struct RegionWelcome: Equatable, Sendable {
         guard let words = reply.items?.compactMap(\.string), words.count >= 4,
             let role = RegionRole(epoch: words[1], active: words[2]), let kind = Kind(rawValue: words[3])
         else { return nil }
-        self.init(history: words[0], role: role, kind: kind, keepsKeys: words[4...].contains("keeps-keys"))
+        let databases = words[4...].first { $0.hasPrefix("databases=") }.flatMap { Int($0.dropFirst(10)) }
+        self.init(
+            history: words[0], role: role, kind: kind, keepsKeys: words[4...].contains("keeps-keys"),
+            databaseCount: databases ?? .max)
         takesTransactions = words[4...].contains("transactions")
     }
 }

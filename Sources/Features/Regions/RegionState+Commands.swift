@@ -130,7 +130,7 @@ extension RegionState {
         member.map {
             RegionWelcome(
                 history: "\($0.runID)-\($0.context.history.load(ordering: .relaxed))", role: view.role,
-                kind: kind, keepsKeys: !evictsAnyKey)
+                kind: kind, keepsKeys: !evictsAnyKey, databaseCount: kind == .cluster ? 1 : databaseCount)
         }
     }
 }

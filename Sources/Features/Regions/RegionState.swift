@@ -44,6 +44,7 @@ package struct RegionState {
     var purge = TombstonePurge()
     /// The node's `maxmemory-policy` lets any key go. Node sets it in every turn.
     package var evictsAnyKey = false
+    package var databaseCount = 1
     /// Tombstones that must stay have filled the node.
     var refusesDeletions = false
 

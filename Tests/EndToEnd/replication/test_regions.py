@@ -219,7 +219,7 @@ def test_a_clock_far_ahead_is_refused(pair):
     ahead = int(time.time() + 600) * 1000
     assert "s ahead of that of east" in ask(east, "REGION", "HELLO", "west", "east", 0, "west", ahead, "m:", "node", "")
     with east.connect() as connection:
-        assert len(connection.ask("REGION", "HELLO", "west", "east", 0, "west", 0, "m:", "node", "")) == 6
+        assert len(connection.ask("REGION", "HELLO", "west", "east", 0, "west", 0, "m:", "node", "")) == 7
         state = b"\x01" + (ahead << 16).to_bytes(8, "little") + b"\x01\0\0\0value"
         assert "too far ahead" in connection.ask("REGION.MERGE", "m:k", state)
         assert "not the state" in connection.ask("REGION.MERGE", "m:k", state[:7])

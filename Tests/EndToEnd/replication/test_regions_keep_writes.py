@@ -180,5 +180,9 @@ def test_a_write_to_a_database_that_the_peer_lacks_goes_into_no_other(pair):
     drain(east)
     with east.connect() as client:
         client.pipeline([("SELECT", 9), ("SET", "a", "nine")])
-    wait_for_state(east, "stopped")
-    assert ask(west, "GET", "a") == b"zero"
+        ask(east, "MSET", "b", 1, "c", 1)
+        wait_for(lambda: ask(west, "EXISTS", "b", "c") == 2)
+        wait_for_state(east, "stopped")
+        assert "lacks database 9" in link(east)["reason"] and ask(west, "GET", "a") == b"zero"
+        client.ask("FLUSHDB")
+    drain(east)

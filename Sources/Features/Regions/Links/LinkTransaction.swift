@@ -39,6 +39,7 @@ extension RegionTarget {
         _ key: RegionKey, since: Int64, as kind: RegionChannel.WriteKind, isInTransaction: Bool,
         on channel: RegionChannel, now: Int64, _ command: (inout ReplyWriter) -> Void
     ) {
+        guard admits(key) else { return }
         // A transaction cannot hold a piece.
         if case .piece = kind {
             sendCollected()

@@ -32,8 +32,11 @@ extension RegionLink {
     var sentBefore: Int64 { hasTargetForEachSlot ? targets.map(\.sentBefore).min() ?? 0 : 0 }
 
     var status: RegionLinkStatus {
+        let lack = targets.compactMap(\.missingDatabase).first.map {
+            "region \(peer) lacks database \($0), which has keys here"
+        }
         let state: RegionLinkStatus.State =
-            if isRefused || targets.contains(where: \.isRefused) {
+            if isRefused || lack != nil || targets.contains(where: \.isRefused) {
                 .stopped
             } else if !hasTargetForEachSlot || targets.contains(where: { $0.open == nil || $0.lacksRoom }) {
                 .down
@@ -43,7 +46,8 @@ extension RegionLink {
                 targets.contains(where: \.isSyncing) ? .syncing : .streaming
             }
         let reason =
-            isRefused ? problem : targets.compactMap(\.problem).first ?? (state == .down ? problem : nil)
+            isRefused
+            ? problem : lack ?? targets.compactMap(\.problem).first ?? (state == .down ? problem : nil)
         return RegionLinkStatus(
             peer: peer, address: control?.address ?? seeds[0], state: state,
             lagMillis: targets.map { $0.lagMillis(at: context.now) }.max() ?? 0,

@@ -17,7 +17,7 @@ struct InvalidationQueue {
 extension RegionLink {
     func pass(_ invalidation: TagInvalidation, in database: Int) {
         guard !identity.merges, invalidation.isSoft || context.slots == .all else { return }
-        for target in targets {
+        for target in targets where database < target.databaseCount {
             if let current = target.large.current, current.key.database == database {
                 current.sender.noteInvalidation(invalidation)
             }
@@ -46,6 +46,7 @@ extension RegionLink {
 
     /// Before anything else is written to a new channel.
     func repeatInvalidations(of target: RegionTarget, on channel: RegionChannel) {
+        target.invalidations.items.removeAll { $0.database >= target.databaseCount }
         for item in target.invalidations.items { channel.send(item.invalidation, in: item.database) }
     }
 

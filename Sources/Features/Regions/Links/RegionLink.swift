@@ -258,6 +258,7 @@ final class RegionLink {
                 isPeerDoubtful = true
             }
             target.takesTransactions = welcome.takesTransactions && !identity.merges
+            target.databaseCount = welcome.databaseCount
             if !channel.isWelcome {
                 target.isRefused = false
                 if !target.lacksRoom { target.problem = nil }

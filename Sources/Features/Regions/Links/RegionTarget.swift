@@ -60,6 +60,9 @@ final class RegionTarget {
     var large = LargeKeyQueue()
     var invalidations = InvalidationQueue()
     var takesTransactions = false
+    var databaseCount = Int.max
+    /// A database with keys that the peer lacks. They are left out, since its SELECT would fail and they would go into another one.
+    private(set) var missingDatabase: Int?
     var transaction = LinkTransaction()
     /// It has refused a transaction for lack of memory, and taken none since.
     var lacksRoom = false
@@ -147,6 +150,7 @@ final class RegionTarget {
         unsynced = unsynced.union(more)
         (sync, strays, sentBefore, transaction.awaited) = (.sending([]), [], 0, [])
         exporting?.scans = false
+        if unsynced == slots { missingDatabase = nil }
         ignoresListing = true
         cancelTransfer()
     }
@@ -212,7 +216,17 @@ final class RegionTarget {
     }
 
     /// An export has found a key too large. It stays stale until its last piece has been sent.
+    /// False if the peer lacks the key's database.
+    func admits(_ key: RegionKey) -> Bool {
+        if key.database >= databaseCount { missingDatabase = key.database }
+        return key.database < databaseCount
+    }
+
     func markLarge(_ key: RegionKey, now: Int64) {
+        guard admits(key) else {
+            _ = markFresh(key)
+            return
+        }
         if stale[key] == nil {
             stale[key] = unsynced.contains(key.slot) ? unsyncedSince : now
             staleBytes += key.name.count + Self.bytesPerStaleKey

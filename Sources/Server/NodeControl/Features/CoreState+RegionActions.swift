@@ -12,7 +12,7 @@ extension CoreState {
     mutating func runRegionsFeature() {
         guard regions.isInUse else { return }
         regions.beginTurn(at: base.instant)
-        noteEvictionPolicy()
+        noteSettingsForRegions()
         followOwnSlots()
         if regions.drivesLinks { own.publishEffects(base) }
         if let end = regions.linkWork(links) {
@@ -34,9 +34,10 @@ extension CoreState {
         ) { own.locks.isLocked(hash: $0.rawValue) }
     }
 
-    private mutating func noteEvictionPolicy() {
+    private mutating func noteSettingsForRegions() {
         let policy = base.tuning.eviction.policy
         regions.evictsAnyKey = policy != .noEviction && !policy.isVolatile
+        regions.databaseCount = base.tuning.databases
     }
 
     mutating func followOwnSlots() {
@@ -54,7 +55,7 @@ extension CoreState {
         -> Progress
     {
         let kind: RegionWelcome.Kind = cluster.isOn ? .cluster : replication.isReplica ? .replica : .primary
-        noteEvictionPolicy()
+        noteSettingsForRegions()
         let outcome = regions.perform(
             command, call.arguments, as: kind, now: base.now, reply: &clients.connections[index].reply)
         if let isLink = outcome.isLink { clients.connections[index].choose(.regionLink, isLink) }

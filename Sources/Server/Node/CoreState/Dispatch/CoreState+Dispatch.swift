@@ -123,9 +123,6 @@ extension CoreState {
             record.command = .tagApply
             return execute(record, arguments)
         }
-        if request.command == .select, let progress = endLinkWithoutDatabase(index, arguments) {
-            return progress
-        }
         if !clients.connections[index].order.isEmpty {
             followEarlierRequests(index, isWrite: mayWrite(request.command))
         }

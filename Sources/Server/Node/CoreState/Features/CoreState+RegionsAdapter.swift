@@ -3,7 +3,6 @@ import Hooks
 import Keyspace
 import MemoryBudget
 import Regions
-import Service
 import Wire
 
 // A core of a region is in use from its start, so it never leaves `active`.
@@ -32,17 +31,6 @@ extension CoreState {
             isInCluster: cluster.isOn,
             isImporting: client == cluster.routes.importClient)
         return regions.refusal(of: command, arguments, from: sender)
-    }
-
-    /// Ends a link that selects a database which is missing here, since the writes behind that would go into another one.
-    @inline(never)
-    mutating func endLinkWithoutDatabase(_ index: ConnectionIndex, _ arguments: Arguments) -> Progress? {
-        guard clients.connections[index].flags.contains(.regionLink), arguments.count == 2,
-            Decimal.parse(arguments[1]) ?? 0 >= (cluster.isOn ? 1 : base.tuning.databases)
-        else { return nil }
-        _ = refuse(index, StatIndex(.select), with: "ERR DB index is out of range")
-        clients.closeAfterReply(index)
-        return .stopAfter
     }
 
     /// Why a link's transaction may not run any more: another link has taken over a slot since its commands were queued.
