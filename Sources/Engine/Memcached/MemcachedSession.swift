@@ -185,7 +185,9 @@ package struct MemcachedSession: ~Copyable {
             if body.extracting(first: 4).spells("oom ") {
                 return text.appendLine("SERVER_ERROR out of memory storing object")
             }
-            if body.extracting(first: 29).spells("err unknown command 'flushdb'") {
+            if body.extracting(first: 29).spells("err unknown command 'flushdb'")
+                || body.spells("err flushdb is disabled or renamed")
+            {
                 return text.appendLine("CLIENT_ERROR flush_all not allowed")
             }
             text.append("SERVER_ERROR " as StaticString)

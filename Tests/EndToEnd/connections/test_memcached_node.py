@@ -89,7 +89,7 @@ def test_a_delayed_flush_is_replicated(start, cores):
 
 def test_a_disabled_flush_stays_disabled(start):
     server = with_port(start, {"rename-command": ["flushdb", "hidden"]})
-    assert [line.split()[0] for line in say(server, "flush_all", "flush_all 1")] == ["SERVER_ERROR"] * 2
+    assert say(server, "flush_all", "flush_all 1") == ["CLIENT_ERROR flush_all not allowed"] * 2
 
 
 def test_the_password_is_required(start):
