@@ -67,14 +67,11 @@ def test_the_speed_is_a_factor_on_the_recorded_times(redis, node1, log):
     assert replay(node1, log, speed="max")["operations"] == 2
 
 
-def test_a_request_waits_from_when_it_was_due(redis, node1, log):
-    """The PING cannot be sent before the blocking command has ended, which takes at least 20 ms."""
-    record(redis, log, "BLPOP nothing 0.001", "PING")
-    lines = [line.replace('"0.001"', '"0"').partition(" ")[2] for line in log.read_text().splitlines()[1:]]
-    log.write_text("".join(f"1000000000.000000 {line}\n" for line in lines))
-    result = replay(node1, log, speed=1)
-    assert result["replay"]["blockingCutShort"] == 1
-    assert result["commands"]["ping"]["latencyMicros"]["max"] >= 19_000
+def test_a_request_waits_from_when_it_was_due(node1, log):
+    """The PING is due with the script, but follows a SELECT, whose reply comes behind the script's."""
+    log.write_text('1000000000.000000 [0 127.0.0.1:5000] "EVAL" "for i = 1, 1e6 do end" "0"\n1000000000.000000 [1 127.0.0.1:5000] "PING"\n')
+    rows = replay(node1, log, speed=1)["commands"]
+    assert rows["ping"]["latencyMicros"]["max"] >= rows["eval"]["latencyMicros"]["max"]
 
 
 def test_a_command_that_still_blocks_at_the_end_is_ended(redis, node1, log):

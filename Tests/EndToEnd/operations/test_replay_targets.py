@@ -78,6 +78,14 @@ def test_a_cluster_gets_watches_channels_and_scripts_where_their_keys_are(redis,
     assert result["errors"] == 0, result["errorSamples"]
 
 
+def test_unwatch_reaches_every_node_that_watches(nodes, tmp_path):
+    commands = ["WATCH a", "GET b", "UNWATCH", "SET a 2", "MULTI", "INCR a", "EXEC"]
+    quoted = (" ".join(f'"{word}"' for word in command.split()) for command in commands)
+    (log := tmp_path / "watch.log").write_text("".join(f"1700000000.000000 [0 127.0.0.1:5000] {words}\n" for words in quoted))
+    assert replay(nodes[0], log, "--cluster")["errors"] == 0
+    assert b"3" in [ask(node, "GET", "a") for node in nodes]
+
+
 def test_a_subscriber_needs_no_ping(node, tmp_path):
     ask(node, "ACL", "SETUSER", "listener", "on", ">secret", "allchannels", "+subscribe")
     (log := tmp_path / "one.log").write_text('1700000000.000000 [0 127.0.0.1:5000] "SUBSCRIBE" "news"\n')

@@ -14,7 +14,10 @@ extension Replay {
                 connection.isListedToSend = true
                 toSend.append(connection)
             }
-            if exchange(&connection.database, with: request.database) != request.database, !request.isQueued {
+            // A new connection is in no transaction, whatever the one that it replaces was.
+            if exchange(&connection.database, with: request.database) != request.database,
+                !request.isQueued || !connection.hasSentRequest
+            {
                 let number = "\(request.database)"
                 connection.output.append("*2\r\n$6\r\nSELECT\r\n$\(number.count)\r\n\(number)\r\n")
                 track.sent.append(ReplayRequest(kind: .setup, line: request.line))
@@ -31,6 +34,7 @@ extension Replay {
                 connection.output.append(Self.ping)
             }
             track.waiting.removeFirst()
+            connection.hasSentRequest = true
             request.due = max(request.due, track.unblockedAt)
             track.sent.append(request)
             guard request.command != nil else { continue }

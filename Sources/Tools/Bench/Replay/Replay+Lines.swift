@@ -50,7 +50,9 @@ extension Replay {
         let keys = command.keyIndices(in: arguments)
         request.keyCount = keys?.count ?? 0
         if command.callsByName, keys != nil { request.script = arguments[1].copied().hashValue }
-        request.endpoint = client.tracks[0].endpoint ?? primaries[0]
+        request.endpoint =
+            (client.queuedRules == nil && isQueued ? client.watched.first : nil) ?? client.tracks[0].endpoint
+            ?? primaries[0]
         if options.cluster, client.queuedRules == nil, let keys, !keys.isEmpty {
             request.endpoint = ownerOfSlot[Int(Slot.of(key: arguments[keys[0]]).rawValue)]
         }
@@ -63,17 +65,21 @@ extension Replay {
         request.isQueued = isQueued
         if command.id == .exec || command.id == .discard {
             if let rules = endTransaction(of: client) { rule = .each(rules) }
-            client.hasState = false
         } else if request.isQueued {
             if compares { client.queuedRules?.append(exchange(&rule, with: .exact)) }
-        } else if command.id == .watch || command.id == .unwatch || command.subscribes {
-            client.hasState = command.id != .unwatch
+        } else if command.id == .watch {
+            client.watched.insert(request.endpoint)
+        } else if command.subscribes {
+            client.hasSubscribed = true
         } else if command.isForAllShards, command.isWrite {
             addForOtherPrimaries(arguments, like: request, of: client)
         } else if options.cluster, command.id == .eval || command.id == .evalRO, keys != nil {
             share(script: arguments[1], like: request, of: client)
         }
         add(request, arguments, rule: rule, of: client)
+        if command.id == .exec || command.id == .discard || command.id == .unwatch && !isQueued {
+            endWatches(of: client, except: request.endpoint)
+        }
         return true
     }
 
@@ -103,7 +109,8 @@ extension Replay {
         _ request: ReplayRequest, _ arguments: borrowing Arguments, rule: ReplyRule, of client: ReplayClient
     ) {
         var request = request
-        if compares, let command = request.command {
+        // What WAIT counts depends on the replicas, and on when it is cut.
+        if compares, let command = request.command, command.id != .wait, command.id != .waitaof {
             var words: [String] = []
             for index in 0..<(own.showsValues ? min(20, arguments.count) : 0) {
                 words.append(Reply.quoted(arguments[index].extracting(first: 201).copied()))

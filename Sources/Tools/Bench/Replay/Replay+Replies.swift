@@ -64,6 +64,9 @@ extension Replay {
                 track.sent.removeFirst()
                 return settle(request)
             }
+            track.sent.removeFirst()
+            lastProgress = now
+            return finish(request, .array, RawSpan(), of: track)
         } else if connection.listens, kind == .array {
             return
         }

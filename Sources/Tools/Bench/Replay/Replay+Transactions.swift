@@ -31,23 +31,28 @@ extension Replay {
             let number = client.multis[0].line
             let rules = endTransaction(of: client) ?? []
             insert("EXEC", at: number, like: request, rule: .each(rules), of: client)
-            (lastClient, client.hasState) = (client, false)
+            endWatches(of: client, except: request.endpoint)
+            lastClient = client
         }
         return true
+    }
+
+    /// - Parameter done: the endpoint that has just got a command which ends its watches. In a cluster, other nodes may have some too.
+    mutating func endWatches(of client: ReplayClient, except done: Int?) {
+        for endpoint in exchange(&client.watched, with: []) where endpoint != done {
+            let request = ReplayRequest(kind: .plain, due: now, endpoint: endpoint)
+            insert("UNWATCH", at: recording.lineNumber, like: request, of: client)
+        }
     }
 
     /// After a RESET or QUIT.
     mutating func forgetState(of address: UInt64) {
         if let client = clientsByName[address], client.queuedRules == nil {
             client.multis = []
-            if exchange(&client.hasState, with: false) {
-                let request = ReplayRequest(
-                    kind: .plain, due: now, endpoint: client.tracks[0].endpoint ?? primaries[0])
-                insert("UNWATCH", at: recording.lineNumber, like: request, of: client)
-            }
+            endWatches(of: client, except: nil)
         }
         guard let listener = clientsByName[address &+ 1], listener.isQuiet else { return }
-        listener.hasState = false
+        listener.hasSubscribed = false
         for track in listener.tracks { for connection in track.connections.values { close(connection) } }
     }
 

@@ -12,8 +12,9 @@ final class ReplayClient {
     var multis: [(line: Int, database: Int)] = []
     /// The rules for the replies of the transaction that is being sent; nil outside one.
     var queuedRules: [ReplyRule]?
-    /// It has watched keys or subscribed, so its connections cannot serve another client.
-    var hasState = false
+    /// The endpoints on which it watches keys.
+    var watched: Set<Int> = []
+    var hasSubscribed = false
 
     init(name: UInt64, sides: Int) {
         self.name = name
@@ -23,7 +24,8 @@ final class ReplayClient {
     /// It waits for nothing but the end of a blocking command.
     var isQuiet: Bool { tracks.allSatisfy { $0.waiting.isEmpty && ($0.sent.isEmpty || $0.isBlocked) } }
     var isIdle: Bool {
-        !hasState && multis.isEmpty && tracks.allSatisfy { $0.waiting.isEmpty && $0.sent.isEmpty }
+        watched.isEmpty && !hasSubscribed && multis.isEmpty
+            && tracks.allSatisfy { $0.waiting.isEmpty && $0.sent.isEmpty }
     }
 }
 
@@ -133,6 +135,7 @@ final class ReplayConnection {
     var state = State.connecting
     var socket = SocketID.none
     var database = 0
+    var hasSentRequest = false
     var output = ByteBuffer()
     /// Lent to the ring while it is not empty.
     var sending = ByteBuffer()

@@ -18,7 +18,7 @@ final class ReplayedCommand {
 
     init(unknown name: String) {
         (self.name, id) = (name, nil)
-        isLeftOut = name == "sentinel"
+        isLeftOut = Self.leftOut.contains(name)
     }
 
     init(_ spec: CommandSpec) {
@@ -53,11 +53,11 @@ final class ReplayedCommand {
 
     var callsByName: Bool { id == .evalsha || id == .evalshaRO || id == .fcall || id == .fcallRO }
 
-    private static let leftOut: Set<String> = [
+    fileprivate static let leftOut: Set<String> = [
         "acl", "asking", "auth", "client", "cluster", "config", "hello", "migrate", "module", "pfdebug",
         "pfselftest", "quit",
         "readonly",
-        "readwrite", "region", "reset", "role", "trimslots",
+        "readwrite", "region", "reset", "role", "sentinel", "trimslots",
     ]
 
     func blocks(_ arguments: borrowing Arguments) -> Bool {
@@ -88,7 +88,9 @@ struct ReplayedCommands {
     mutating func find(_ arguments: borrowing Arguments) -> ReplayedCommand {
         guard let id = CommandTable.find(arguments[0]) else {
             var name = arguments[0].extracting(first: 32).text.lowercased()
-            let hasRoom = unknown[name] != nil || unknown.count < Self.unknownMax || name == "sentinel"
+            let hasRoom =
+                unknown[name] != nil || unknown.count < Self.unknownMax
+                || ReplayedCommand.leftOut.contains(name)
             if !hasRoom || !name.utf8.allSatisfy({ $0 > 0x20 && $0 < 0x7F }) { name = "(other)" }
             let command = unknown[name] ?? ReplayedCommand(unknown: name)
             unknown[name] = command
