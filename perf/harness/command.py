@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, NoReturn
 
-from . import comparison, lineup, results, scenario, servers, table, targets
+from . import comparison, results, servers, table, targets
 from .session import FAILURES, Run
 
 
@@ -110,22 +110,6 @@ def parser(description: str) -> argparse.ArgumentParser:
     made.add_argument("--floor", metavar="PATH", help="another build of the floor server")
     made.add_argument("--out", type=Path, metavar="FILE", help="where the result goes; default .build-perf/DATE.json")
     return made
-
-
-def run_one(name: str, options: argparse.Namespace, changes: dict[str, Any], names: Sequence[str] = ()) -> int:
-    """Runs one scenario with `changes` over its file, on the servers `names` or else on all that it lists."""
-    # Unwinding stops the servers.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    try:
-        chosen = scenario.read(scenario.DIRECTORY / f"{name}.toml", changes=changes)
-    except scenario.ScenarioError as error:
-        print(f"{sys.argv[0]}: {error}", file=sys.stderr)
-        return 2
-    programs = servers.programs(names or lineup.of(chosen.servers, lineup.NAMES, chosen.io_threads), options.coronet, options.floor)
-    generator = servers.programs(["coronet"], options.coronet).get("coronet")
-    if not generator or not lineup.of(chosen.servers, programs, chosen.io_threads):
-        return 2
-    return perform(Run([chosen], programs, generator), options.out)
 
 
 def positive(text: str) -> int:

@@ -11,7 +11,8 @@ ROLES = {
     "redis": "redis", "redis-io": "redis", "valkey": "redis", "valkey-io": "redis",
     "memcached": "memcached", "floor": "floor", "hop-floor": "hop-floor", "other": "other",
 }  # fmt: skip
-NAMES = tuple(ROLES)
+# Only stored results have `hop-floor`.
+NAMES = tuple(name for name in ROLES if name != "hop-floor")
 PEERS = tuple(name for name in NAMES if ROLES[name] == "redis")
 
 

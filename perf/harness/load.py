@@ -89,7 +89,7 @@ class Generator:
         if load.tool == "prepared":
             return prepared.run(server, load, seconds)
         if load.tool != "bench":
-            return tools.run(server, load, seconds, self.cpus)
+            return tools.run(server, load, seconds, self.cpus, self.flags)
         if load.round_trips:
             amount = ["--requests", str(load.round_trips * load.pipeline)]
         else:

@@ -33,7 +33,6 @@ REQUESTS = {
     "limit": "MULTI; INCR {n}; EXPIRE {n} 60; EXEC",
     "job": "MULTI; SADD {s} q; HSET {h} f v; EXEC",
 }
-HOP_FLOOR_KINDS = {"get", "set", "mget", "unlink", "mset", "exists"}
 # Requests that are encoded for one load, which repeats them.
 REQUESTS_PREPARED = 48_000
 # The last request of each pipeline, and its reply. It does not count as an operation.
@@ -47,10 +46,6 @@ def weights(mix: str) -> dict[str, int]:
     if unknown := [kind for kind, _, _ in parts if kind not in REQUESTS]:
         raise RuntimeError(f"no request {', '.join(unknown)}: choose of {', '.join(REQUESTS)}")
     return {kind: int(weight or 1) for kind, _, weight in parts}
-
-
-def can_serve(server: str, load: Load) -> bool:
-    return server != "hop-floor" or set(weights(load.mix)) <= HOP_FLOOR_KINDS
 
 
 def _encoded(commands: str) -> bytes:

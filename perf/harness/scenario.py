@@ -8,9 +8,8 @@ from pathlib import Path
 
 DIRECTORY = Path(__file__).resolve().parents[1] / "scenarios"
 SERVERS = ("coronet", "redis", "memcached", "floor")
-KINDS = ("cost", "count", "latency", "memory", "idle", "expiry", "snapshot", "load", "steady", "generator", "pauses", "resident", "waste",
-         "loaded", "production", "scaling", "defaults", "full", "replay")
-TOOLS = ("bench", "redis-benchmark", "least", "prepared")
+KINDS = ("cost", "count", "latency", "memory", "loaded", "production", "scaling", "defaults", "full", "replay")
+TOOLS = ("bench", "redis-benchmark", "prepared")
 
 
 class ScenarioError(ValueError):
@@ -21,7 +20,7 @@ class ScenarioError(ValueError):
 class Load:
     """What the load generator is told. Sizes in bytes, times in seconds; `per` is the units one operation counts as
     (an MGET of 20 keys counts as 20); with `round_trips` a run is so long, whatever time it takes. `misses` allows
-    them. `tool` is one of TOOLS; of `redis-benchmark` and `least`, `processes` copies run at once. With `reseeds`, each run
+    them. `tool` is one of TOOLS. With `reseeds`, each run
     draws other keys than the runs before it."""
 
     mix: str = "get=95,set=5"
@@ -40,7 +39,6 @@ class Load:
     round_trips: int = 0
     misses: bool = False
     tool: str = "bench"
-    processes: int = 1
     reseeds: bool = False
 
     def of(self, requests: int) -> "Load":
@@ -212,7 +210,7 @@ def _check(scenario: Scenario):
     """Every server is measured or said to be left out, and why; names are unique; `against` names a cell."""
     if scenario.kind not in KINDS:
         raise ValueError(f"kind is one of {', '.join(KINDS)}")
-    mentioned = [server for server in scenario.servers if server not in ("hop-floor", "other")] + list(scenario.left_out)
+    mentioned = [server for server in scenario.servers if server != "other"] + list(scenario.left_out)
     if sorted(mentioned) != sorted(SERVERS):
         raise ValueError(f"each of {', '.join(SERVERS)} stands once in servers or in left-out")
     names = [cell.name for cell in scenario.cells]
@@ -221,7 +219,5 @@ def _check(scenario: Scenario):
     for cell in scenario.cells:
         if cell.load.tool not in TOOLS:
             raise ValueError(f"{cell.name}: tool is one of {', '.join(TOOLS)}")
-        if "hop-floor" in scenario.servers and cell.load.tool != "prepared":
-            raise ValueError(f"{cell.name}: hop-floor needs the tool prepared")
         if cell.against and cell.against not in names:
             raise ValueError(f"{cell.name}: there is no cell {cell.against} to set it against")

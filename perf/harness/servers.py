@@ -129,20 +129,6 @@ class Contender(Server):
         """Turns of the event loops so far, where the server counts them."""
         return int(self.info("everything").get("ring_turns", 0)) if self.is_coronet else 0
 
-    def forget_pauses(self):
-        """`longest_pause_micros` begins anew."""
-        if self.name != "floor":
-            with self.connect() as connection:
-                connection.ask("CONFIG", "RESETSTAT")
-
-    def longest_pause_micros(self) -> int:
-        """The longest turn of a core, or redis-server's latest fork: what the kernel does between two turns is not in it. 0 where the
-        server does not say."""
-        if self.name == "floor":
-            return 0
-        facts = self.info("everything")
-        return int(facts.get("longest_turn_usec", facts.get("latest_fork_usec", 0)))
-
     def hops(self) -> int:
         """Commands that went to another core so far."""
         return int(self.info("everything").get("hops", 0)) if self.is_coronet else 0
@@ -213,24 +199,17 @@ class Proxy(Contender):
         return [self.binary, "proxy", "--port", str(self.port), *self.flags]
 
 
-class HopFloor(Contender):
-    """The floor that crosses cores, native/hop_floor.c. It pins its own threads."""
-
-    def arguments(self) -> list[str]:
-        return [self.binary, str(self.port), str(self.cores)]
-
-
 def make(name: str, binary: str, **options) -> Contender:
-    return {"memcached": Memcached, "hop-floor": HopFloor, "other": Other}.get(name, Contender)(name, binary, **options)
+    return {"memcached": Memcached, "other": Other}.get(name, Contender)(name, binary, **options)
 
 
 def programs(names, coronet=None, floor=None, host=hosts.LOCAL, **given) -> dict:
-    """The programs of the servers that exist on `host`, by name; says of the others what to do. `given`: paths of baseline, redis, valkey
-    and hop_floor, and the command line of other."""
+    """The programs of the servers that exist on `host`, by name; says of the others what to do. `given`: paths of baseline, redis
+    and valkey, and the command line of other."""
     places = {
         "coronet": coronet or RELEASE / "coronet", "floor": floor or RELEASE / "floor", "baseline": given.get("baseline"),
         "redis": given.get("redis") or os.environ.get("REDIS_SERVER"), "valkey": given.get("valkey") or settings.VALKEY,
-        "memcached": shutil.which("memcached") or "/usr/bin/memcached", "hop-floor": given.get("hop_floor"),
+        "memcached": shutil.which("memcached") or "/usr/bin/memcached",
     }
     wanted = dict.fromkeys(lineup.program(name) for name in names if name != "other")
     if "redis" in wanted and not places["redis"]:

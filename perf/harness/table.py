@@ -14,7 +14,8 @@ SPREAD_MARKED = 0.10
 # From so many samples on, a ratio is given with the range in which nine of ten such medians lie.
 SAMPLES_FOR_INTERVAL = 10
 
-# Kind -> (heading, metric, how to write it): the columns where each server has a row of its own.
+# Kind -> (heading, metric, how to write it): the columns where each server has a row of its own. Kinds that are no longer measured
+# are here for stored results.
 COLUMNS = {
     "count": [("calls/op", "callsPerOperation", "short"), ("calls/turn", "callsPerTurn", "short"),
               ("turns/op", "turnsPerOperation", "short"), ("allocations/op", "allocationsPerOperation", "short"),

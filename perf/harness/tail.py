@@ -1,16 +1,15 @@
-"""A node with eviction, an AOF, a replica and the cluster bus, or with some of them: its servers, its load and its events."""
+"""A node with eviction, an AOF, a replica and the cluster bus, or with some of them: its servers and its load."""
 
 import subprocess
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, fields, replace
 from typing import Any
 
 from . import secured
 from .distributed import rig
-from .distributed.sink import acknowledging_replica
 from .load import Generator
 from .scenario import Load
 from .servers import Contender
@@ -40,8 +39,6 @@ class Features:
     realtime: bool = False
     # A value of `appendfsync`, or "off" for no AOF.
     aof: str = "everysec"
-    # "node", "acknowledging" or "none".
-    replica: str = "node"
     # TLS, a user and S3-FIFO, as in docs/production.md.
     production: bool = False
 
@@ -79,18 +76,14 @@ def started(binary: str, cores: int, features: Features, generator: Generator) -
         server.directives += [("cluster-enabled", "yes"), ("repl-diskless-sync-delay", 0)]
         if features.production:
             secured.offer(server, between_nodes=True)
-    with primary, peer, ExitStack() as stack:
+    with primary, peer:
         rig.form_cluster([primary], [peer])
         fill(primary, generator)
-        if features.replica == "node":
-            rig.ask(peer, "CLUSTER", "REPLICATE", rig.ask(primary, "CLUSTER", "MYID"))
-            rig.caught_up(peer, primary)
-        elif features.replica == "acknowledging":
-            stack.enter_context(acknowledging_replica(primary.address, rig.REPLICA_CPU))
+        rig.ask(peer, "CLUSTER", "REPLICATE", rig.ask(primary, "CLUSTER", "MYID"))
+        rig.caught_up(peer, primary)
         rig.ask(primary, "CONFIG", "RESETSTAT")
         yield primary
-        if features.replica == "node":
-            rig.caught_up(peer, primary)
+        rig.caught_up(peer, primary)
 
 
 def fill(server: Contender, generator: Generator) -> None:
@@ -123,9 +116,9 @@ def shares(counted: Counter[str]) -> rig.Metrics:
     return {"hitShare": counted["keyspace_hits"] / reads, "evictingShare": counted["evicted_keys"] / counted["writes"]}
 
 
-def check(server: Contender, counted: Counter[str], syncs_max: int = 0) -> None:
+def check(server: Contender, counted: Counter[str]) -> None:
     """The runs of `counted` were what they were meant to be."""
-    if (syncs := int(server.info("stats")["sync_full"])) > syncs_max:
+    if syncs := int(server.info("stats")["sync_full"]):
         raise RuntimeError(f"{server.name} had {syncs} full syncs")
     # Fewer writes may fit into the room that the full sync has left.
     if counted["writes"] < CHECKED_WRITES_MIN:
@@ -141,26 +134,3 @@ def settle(server: Contender) -> None:
         info = server.info("everything")
         connection.ask("SET", "settled", 1)
         connection.ask("WAITAOF", info["aof_enabled"], 0, 5000)
-
-
-def _in_background(command: str, status: str, *running: str) -> Callable[[Contender], None]:
-    def event(node: Contender) -> None:
-        rig.ask(node, command)
-        rig.wait_for(lambda: all(node.info("persistence")[name] == "0" for name in running), f"{command} did not end", 120, 0.05)
-        if node.info("persistence")[status] != "ok":
-            raise RuntimeError(f"{command} failed")
-
-    return event
-
-
-def _full_sync(node: Contender) -> None:
-    with acknowledging_replica(node.address, rig.REPLICA_CPU):
-        pass
-
-
-#: Each returns when it is over.
-EVENTS: dict[str, Callable[[Contender], None]] = {
-    "AOF rewrite": _in_background("BGREWRITEAOF", "aof_last_bgrewrite_status", "aof_rewrite_in_progress", "aof_rewrite_scheduled"),
-    "Snapshot": _in_background("BGSAVE", "rdb_last_bgsave_status", "rdb_bgsave_in_progress"),
-    "Full sync": _full_sync,
-}

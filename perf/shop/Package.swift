@@ -12,6 +12,5 @@ let package = Package(
     targets: [
         .systemLibrary(name: "CLibPQ", providers: [.apt(["libpq-dev"])]),
         .executableTarget(name: "shop", dependencies: libraries + ["CLibPQ"]),
-        .executableTarget(name: "client-bench", dependencies: libraries),
     ]
 )

@@ -2,8 +2,6 @@
 
 from types import SimpleNamespace
 
-import pytest
-
 from harness.kinds import cost
 
 
@@ -24,15 +22,11 @@ class Generator:
         return {"cpuMicrosPerOperation": 1.0}, {"operations": 1}
 
 
-@pytest.mark.parametrize("options, order", [
-    ({}, ["fill a", "warm a", "fill b", "warm b", "measure a", "measure b"]),
-    ({"apart": True}, ["fill a", "warm a", "measure a", "fill b", "warm b", "measure b"]),
-])
-def test_cell_apart_is_filled_and_measured_one_server_after_the_other(options, order):
+def test_all_servers_are_filled_before_one_is_measured():
     generator = Generator()
-    cell = SimpleNamespace(name="cell", options=options, setup=SimpleNamespace(cores=1), load=SimpleNamespace(seconds=1, per=1))
+    cell = SimpleNamespace(name="cell", options={}, setup=SimpleNamespace(cores=1), load=SimpleNamespace(seconds=1, per=1))
     scenario = SimpleNamespace(name="scenario", servers=("a", "b"), calls=False)
     run = SimpleNamespace(generator=generator, repetition=0)
     measured = list(cost.measure(scenario, [cell], [SimpleNamespace(name="a"), SimpleNamespace(name="b")], run))
-    assert generator.said == order
+    assert generator.said == ["fill a", "warm a", "fill b", "warm b", "measure a", "measure b"]
     assert [each.server for each in measured] == ["a", "b"]

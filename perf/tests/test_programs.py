@@ -37,52 +37,32 @@ SCRIPTS = [
     Row("perf/commands --coronet {bin} --only ^SINTER --size 10 --once --out {tmp}/out.json", "SINTER"),
     Row("perf/compare perf/charts/headline.json perf/charts/headline.json --threshold 1000", r"\d+ same"),
     Row("perf/compression --coronet {bin} --only memory --out {tmp}/out.svg", VERDICT),
-    Row("perf/cluster-import --coronet {bin} --keys 2000 --rate 500 --seconds 1", VERDICT),
     Row("perf/copies --coronet {bin} --gb 0.01 --rate 500 --no-peers", VERDICT),
-    Row("perf/cores --coronet {bin} --rounds 1 --one-load --out {tmp}/out.json", "core ports"),
-    Row("perf/data-types --coronet {bin} --repeats 1 --requests 1600 --elements 1000", VERDICT),
     Row("perf/density --coronet {bin} --megabytes 1 --chart {tmp}/out.svg", VERDICT),
-    Row("perf/distributed get --coronet {bin} --repeats 1 --seconds 0.2 --keys 1000 --out {tmp}/out.json", "CPU us, cluster"),
-    Row("perf/eviction resident --coronet {bin} --seconds 5 --megabytes 32 --cores 1 --servers coronet --out {tmp}/out.json", "coronet"),
-    Row("perf/follow-postgres --coronet {bin} --rate 50 --seconds 1", VERDICT),
-    Row("perf/generators --coronet {bin} --floor {swift} --rounds 1 --operations 8000 --out {tmp}/out.json", "redis-benchmark", "floor"),
     Row("perf/headline --samples perf/charts/headline.json --out {tmp}", "Other programs used"),
     Row("perf/hitratio/curve {trace} --coronet {bin} --loads --policies allkeys-lru --requests 40000", VERDICT),
-    Row("perf/hitratio/flood --coronet {bin} --policies allkeys-lru --reads 1000", VERDICT),
-    Row("perf/hitratio/placement {trace} --coronet {bin} --policies allkeys-lru --requests 4000 --seconds 0.1 --jobs 1", r"lru .*\d"),
     Row("perf/hitratio/run scan --coronet {bin} --keys 2000 --requests 10000 --only keys --servers coronet", "keys held", "hitratio"),
-    Row("perf/hot-keys --coronet {bin} --requests 16000 --rounds 1", VERDICT),
-    Row("perf/large-key --coronet {bin} --mb 2", VERDICT),
-    Row(
-        "perf/latency --coronet {bin} --floor {swift} --rate 2000 --seconds 0.3 --repeats 1 --no-peers --no-events --check-targets",
-        VERDICT,
-        builds="floor",
-    ),
     Row("perf/many-cores/count --program {swift} --operations get --cores 2", "zero-hop", builds="many-cores"),
-    Row("perf/memory-disk --size 1 sh -c 'findmnt -n -o FSTYPE $TMPDIR'", "ext4", needs_root=True),
     Row("perf/order --coronet {bin} --out {tmp}/functions.order", r"[1-9]\d* functions", needs_root=True),
     Row("perf/overload --coronet {bin} --only coronet --seconds 1 --timeout 1000 --check-targets --out {tmp}/out.svg", VERDICT),
-    Row("perf/pauses --coronet {bin} --rounds 1 --cores 1 --keys 1000 --seconds 1 --out {tmp}/out.json", "coronet", needs_root=True),
     Row("perf/plots perf/charts/headline.json --out {tmp}", "report.html"),
-    Row("perf/ratios --coronet {bin} --starts 1 --rounds 1 --operations SET --pipelines 4 --sizes 16 --out {tmp}/out.json", "SET of 16 B"),
     Row(
-        "perf/run --coronet {bin} --generator {bin} --baseline {bin} --scenario target-memory --server coronet "
+        "perf/run --coronet {bin} --generator {bin} --baseline {bin} --scenario memory --server coronet "
         "--check-targets --out {tmp}/out.json",
         r"\d+ same",
     ),
-    Row("perf/scrape --coronet {bin} --seconds 1 --clients 5", VERDICT),
-    Row("perf/shop/bench --coronet {bin} --client {swift} --seconds 1 --repeats 1", "getOrFetch hit / GET", builds="client-bench"),
     Row("perf/shop/run --coronet {bin} --app python --rate 30 --viral-rate 30 --out {tmp}", "pages failed"),
     Row("perf/tags --coronet {bin} --keys 2000 --requests 16000 --rounds 1", VERDICT),
 ]
 # Swift programs that no script above runs.
 SWIFT = [
     Row("{swift} bytes", r"\d", builds="shard-bench"),
+    Row("", builds="floor"),
     Row("", builds="MicroBenchmarks"),
     Row("", builds="shop"),
 ]
 # The folder of each Swift program that is in a package of its own.
-PACKAGES = {"client-bench": "shop", "shop": "shop"}
+PACKAGES = {"shop": "shop"}
 
 
 def name(row):
@@ -152,7 +132,7 @@ def trace(tmp_path):
 def test_a_brief_run(row, tmp_path, trace):
     if row.needs_root and os.geteuid():
         pytest.skip("needs root")
-    if row.line.startswith(("perf/commands", "perf/data-types", "perf/density", "perf/distributed")):
+    if row.line.startswith(("perf/commands", "perf/density")):
         peers.redis8()
         peers.valkey9()
     swift = built(row.builds)

@@ -104,12 +104,12 @@ def test_a_run_over_a_veth_pair(namespace, tmp_path):
     out = tmp_path / "result.json"
     flags = ["--host", FAR, "--remote-shell", f"ip netns exec {namespace}", "--out", out, "--short", "--repeats", "1"]
     flags += ["--coronet", settings.CORONET, "--generator", settings.CORONET, "--server", "coronet,redis,memcached,floor"]
-    flags += [word for name in ("writes", "cores", "counts", "target-latency") for word in ("--scenario", name)]
+    flags += [word for name in ("mix-1k", "counts") for word in ("--scenario", name)]
     done = subprocess.run([sys.executable, servers.ROOT / "perf/run", *flags], capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     assert "over a network" in done.stdout and "counts, the floor" in done.stderr
     result = results.read(out)
-    assert result.measured_scenarios() == ["writes", "cores", "target-latency"]
-    assert result.servers("writes") == ["coronet", "redis", "memcached"]
+    assert result.measured_scenarios() == ["mix-1k"]
+    assert result.servers("mix-1k") == ["coronet", "redis", "memcached"]
     assert all(each.metrics["cpuMicrosPerOperation"] > 0 and each.metrics["hostMicrosPerOperation"] > 0 for each in result.measurements)
     assert not subprocess.check_output(["ip", "netns", "pids", namespace])

@@ -68,7 +68,7 @@ def test_an_unreadable_recording_fails_the_run(tmp_path):
 
 
 @pytest.mark.parametrize(("options", "complaint"), [
-    (["--speed", "2"], "need --replay"), (["--replay", "a.log", "--scenario", "idle"], "none of"), (["--replay", "gone.log"], "gone.log"),
+    (["--speed", "2"], "need --replay"), (["--replay", "a.log", "--scenario", "memory"], "none of"), (["--replay", "gone.log"], "gone.log"),
 ])
 def test_bad_usage(options, complaint):
     done = run(*options)

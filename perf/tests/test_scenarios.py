@@ -51,12 +51,11 @@ def test_a_cell_inherits_the_shared_load(read):
 
 
 def test_a_matrix_multiplies_the_cells_and_flags_replace_its_values():
-    changes = {"matrix": {"pipeline": [8], "mix": None}, "load": {"processes": 3}, "repeats": None}
-    whole = scenario.read(scenario.DIRECTORY / "core-scaling.toml", changes=changes)
-    assert (len(whole.cells), whole.repeats) == (6, 7)
-    cell = whole.cell("SET, pipeline 8, core ports")
-    assert (cell.load.mix, cell.load.pipeline, cell.load.processes, cell.setup.cores) == ("SET", 8, 3, 2)
-    assert (whole.cell(cell.against).setup.cores, whole.cell(cell.against).load.processes) == (1, 1)
+    changes = {"matrix": {"pipeline": [8], "mix": None}, "load": {"keys": 3}, "repeats": None}
+    whole = scenario.read(scenario.DIRECTORY / "generators-plain.toml", changes=changes)
+    assert (len(whole.cells), whole.repeats) == (4, 3)
+    load = whole.cell("set, pipeline 8, redis-benchmark").load
+    assert (load.mix, load.pipeline, load.keys, load.tool) == ("set", 8, 3, "redis-benchmark")
 
 
 def test_a_cell_has_a_matrix_of_its_own(read):
@@ -74,7 +73,7 @@ def test_a_scenario_is_based_on_another(read, tmp_path):
 
 
 def test_the_floor_is_restarted_for_each_value_size():
-    groups = scenario.read(scenario.DIRECTORY / "ratios.toml").groups()
+    groups = scenario.read(scenario.DIRECTORY / "headline-cpu.toml").groups()
     assert [{cell.load.value_size for cell in cells} for _, cells in groups] == [{"64"}, {"1024"}]
 
 

@@ -12,8 +12,8 @@ DATA_CATEGORIES = {
 }
 LEFT_OUT = {
     "no peer has it, and it needs a token from an earlier reply": "cas lease.set lease.extend lease.release",
-    "internal to the Memcached protocol, which `perf/distributed memcached` measures": "mcread mcalter mcstore mcflush",
-    "needs a second node; see `perf/distributed reshard`": "migrate restore-asking trimslots",
+    "internal to the Memcached protocol, which the scenario `headline-memcached` measures": "mcread mcalter mcstore mcflush",
+    "needs a second node": "migrate restore-asking trimslots",
     "no peer has it; see `perf/tags`": "tag.invalidate tag.invalidateprefix",
     "waits for the disk": "waitaof",
     "needs cluster mode": "clusterscan cluster|flushslot",

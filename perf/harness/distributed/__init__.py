@@ -1,1 +1,1 @@
-"""Scenarios for perf/distributed: those that need several servers at once, or a second build to compare with."""
+"""Helpers for measurements that need several servers at once."""

@@ -1,4 +1,4 @@
-"""Copies of a node's data, and what they cost each side. `perf/copies`, `perf/large-key` and `perf/distributed full-sync` use these."""
+"""Copies of a node's data, and what they cost each side. `perf/copies` prints them."""
 
 import contextlib
 import os

@@ -1,8 +1,8 @@
-"""What the scenarios share: their sizes, and starting servers, replicas and clusters."""
+"""Starting servers, replicas and clusters."""
 
+import contextlib
 import os
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Iterator, Sequence
 
 from ..load import Generator
 from ..servers import Contender
@@ -12,7 +12,7 @@ from support.resp import ErrorReply
 from support.settings import REDIS8, is_redis
 from support.waiting import wait_for
 
-__all__ = ["REDIS8", "Metrics", "Rig", "ask", "caught_up", "follow", "form_cluster", "is_redis", "node", "wait_for"]
+__all__ = ["REDIS8", "Metrics", "ask", "caught_up", "follow", "form_cluster", "is_redis", "node", "wait_for"]
 
 Metrics = dict[str, float]
 
@@ -20,23 +20,6 @@ CPUS = os.cpu_count() or 1
 # The measured server has CPU 0 to itself. On two CPUs, the replica and the load generator share the other one.
 REPLICA_CPU = min(1, CPUS - 1)
 SLOTS = 16384
-
-
-@dataclass(frozen=True)
-class Rig:
-    """The load generator's program and the sizes of a run."""
-
-    bench: str
-    seconds: float
-    keys: int
-    rate: int
-    sync_megabytes: int
-    node_timeout_millis: int
-    moved_keys: int = 1_000_000
-
-    @property
-    def generator(self) -> Generator:
-        return generator(self.bench)
 
 
 def generator(binary: str, *flags: str) -> Generator:
@@ -103,3 +86,15 @@ def join(nodes: Sequence[Contender]) -> None:
         return all(each in known for each in ids) and "cluster_state:ok" in ask(server, "CLUSTER", "INFO")
 
     wait_for(lambda: all(map(is_ready, nodes)), "the cluster did not form", 60)
+
+
+@contextlib.contextmanager
+def with_replica(primary: Contender, generator: Generator) -> Iterator[Contender]:
+    """A replica on this machine, so that it replicates over the network if the primary is remote."""
+    ask(primary, "CONFIG", "SET", "repl-diskless-sync-delay", 0)
+    with node(primary.binary, generator.cpus[-1:]) as replica:
+        follow(replica, primary)
+        yield replica
+        caught_up(replica, primary)
+        if (syncs := primary.info("stats")["sync_full"]) != "1":
+            raise RuntimeError(f"the replica of {primary.name} fell behind and needed {syncs} full syncs")

@@ -6,9 +6,9 @@ import contextlib
 import tempfile
 from pathlib import Path
 
+from ..distributed.rig import with_replica
 from ..results import Measurement
 from ..servers import counter
-from .steady import with_replica
 
 starts_own = True
 
@@ -35,7 +35,7 @@ def _measure(server, cell, run, answer: Path) -> tuple:
     calls, metrics = run.generator.calls(server, cell.load, cell.load.seconds)
     if not server.is_coronet:
         return metrics, {"calls": calls}
-    with with_replica(server, run) if cell.options.get("replica") else contextlib.nullcontext() as replica:
+    with with_replica(server, run.generator) if cell.options.get("replica") else contextlib.nullcontext() as replica:
         turns = replica.turns() if replica else 0
         before = counter.counts(server, answer)
         units = run.generator.run(server, cell.load, cell.load.seconds)["operations"] * cell.load.per

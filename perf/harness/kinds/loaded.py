@@ -3,17 +3,13 @@
 A cell's options are those of `tail.Features`, and:
 
     rate          an open loop at that rate, instead of a closed one. A server that is overloaded is left out of higher rates
-    lower-rate    use the highest eighth of that rate which Coronet carries here
     rounds        samples for each start
     servers       measure only these
     floor-writes  beside the floor, another thread writes as much to the disk as an AOF would
     under-micros  search for the highest rate whose p99 is under that time
-    event         one of `tail.EVENTS` happens during each sample
-    turns         count Coronet's turns by their CPU time, and find where the slow ones spend it
 """
 
 import contextlib
-import functools
 import itertools
 import os
 import sys
@@ -27,7 +23,6 @@ from typing import Any
 
 from .. import capacity, lineup, secured, tail
 from ..background import beside
-from ..distributed import rig
 from ..results import Measurement
 from ..scenario import Cell, Load, Scenario
 from ..servers import Contender
@@ -36,9 +31,6 @@ from ..servers import Contender
 WARM_REQUESTS = 100_000
 AOF_BYTES_PER_WRITE = 1080
 WRITE_INTERVAL_SECONDS = 0.005
-SLOW_TURN_MICROS = 250
-# An event begins so long after the load, so that it meets requests under way and not the opening of connections.
-EVENT_DELAY_SECONDS = 0.2
 # Metrics and details.
 Sample = tuple[dict[str, float], dict[str, Any]]
 
@@ -61,19 +53,16 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
     with contextlib.ExitStack() as stack:
         wanted = dict.fromkeys((server, features(server, cell)) for cell in cells for server in present(cell))
         running = {(server.name, own): stack.enter_context(_started(server, own, run)) for server, own in wanted}
-        carried = functools.cache(functools.partial(_carried_rate, run))
         overloaded_at: dict[tuple[Contender, int], float] = {}
         totals: dict[Contender, Counter[str]] = defaultdict(Counter)
         for cell, turn in _turns(cells):
-            rate, ours = cell.options.get("rate", 0), tail.Features.of(cell.options)
-            if cell.options.get("lower-rate") and ("coronet", ours) in running:
-                rate = carried(running["coronet", ours], replace(load(cell, ours), seconds=min(1, cells[0].load.seconds)), rate)
+            rate = cell.options.get("rate", 0)
             for name, own in ((server.name, features(server, cell)) for server in present(cell)[:: -1 if turn % 2 else 1]):
                 server = running[name, own]
                 if rate > overloaded_at.get((server, cell.load.pipeline), rate):
                     continue
                 before = Counter() if own.alone else tail.counts(server)
-                how = next((each for option, each in SPECIAL.items() if option in cell.options), _once)
+                how = _search if "under-micros" in cell.options else _once
                 metrics, detail = how(server, load(cell, own), cell, rate, run)
                 if rate and how is _once and tail.is_overloaded(metrics):
                     overloaded_at[server, cell.load.pipeline] = rate
@@ -85,13 +74,12 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
                     tail.settle(server)
                 yield Measurement(scenario.name, cell.name, name, run.repetition * cell.options.get("rounds", 1) + turn, metrics, detail)
         for server, counted in totals.items():
-            syncs = sum(cell.options.get("rounds", 1) for cell in cells if cell.options.get("event") == "Full sync")
-            tail.check(server, counted, syncs * server.is_coronet)
+            tail.check(server, counted)
 
 
 def _turns(cells: Sequence[Cell]) -> Iterator[tuple[Cell, int]]:
     """Each cell with each of its rounds. Neighbours with the same rate and method take turns, because they are compared."""
-    for _, group in itertools.groupby(cells, lambda cell: (cell.options.get("rate"), SPECIAL.keys() & cell.options.keys())):
+    for _, group in itertools.groupby(cells, lambda cell: (cell.options.get("rate"), "under-micros" in cell.options)):
         yield from sorted(((cell, turn) for cell in group for turn in range(cell.options.get("rounds", 1))), key=lambda pair: pair[1])
 
 
@@ -104,52 +92,12 @@ def _started(server: Contender, features: tail.Features, run: Any) -> Iterator[C
         yield node
 
 
-def _carried_rate(run: Any, node: Contender, load: Load, wanted: int) -> int:
-    """The wanted rate, or the highest eighth of it at which no queue builds up in one of two trials."""
-    for eighths, _ in itertools.product(range(8, 0, -1), range(2)):
-        metrics = run.generator.measure(node, load, load.seconds, rate := wanted * eighths // 8)[0]
-        if not metrics["unsentShare"] and metrics["latencyMicrosP50"] < 1000:
-            return rate
-    raise RuntimeError("this machine carries not even an eighth of the rate")
-
-
 def _once(server: Contender, load: Load, cell: Cell, rate: float, run: Any) -> Sample:
     generator = run.generator
     if cell.options.get("production"):
         server, generator = secured.target(server), secured.generator(generator)
     with beside(_write_like_aof, rate) if server.name == "floor" and cell.options.get("floor-writes") else contextlib.nullcontext():
         return generator.measure(server, load, cell.load.seconds, rate)[0], {}
-
-
-def _during_event(server: Contender, load: Load, cell: Cell, rate: float, run: Any) -> Sample:
-    def happen(_: threading.Event) -> float:
-        time.sleep(min(EVENT_DELAY_SECONDS, cell.load.seconds / 4))
-        began = time.monotonic()
-        tail.EVENTS[cell.options["event"]](server)
-        return time.monotonic() - began
-
-    with beside(happen) as seconds:
-        metrics, _ = _once(server, load, cell, rate, run)
-    tails = {f"eventMicros{name}": metrics[f"latencyMicros{name}"] for name in ("P999", "Max")}
-    return metrics | tails | {"eventSeconds": seconds.result()}, {}
-
-
-def _count_turns(node: Contender, load: Load, cell: Cell, rate: float, run: Any) -> Sample:
-    """Reading the CPU time costs a system call in each turn, so no latency is reported."""
-    def slow_micros() -> Counter[str]:
-        names = (name for name in node.info("coronet") if name.startswith("slowturn_"))
-        return Counter({name.removeprefix("slowturn_"): int(rig.fields(node, "coronet", name)["usec"]) for name in names})
-
-    rig.ask(node, "DEBUG", "TIME-TURNS", 1)
-    run.generator.run(node, load, cell.load.seconds, rate)
-    rig.ask(node, "DEBUG", "TIME-TURNS", 0)
-    turns = {name: int(count) for name, count in rig.fields(node, "coronet", "turn_cpu_usec").items()}
-    rig.ask(node, "CONFIG", "SET", "slow-turn-usecs", SLOW_TURN_MICROS)
-    before = slow_micros()
-    run.generator.run(node, load, cell.load.seconds, rate)
-    detail = {"turns": turns, "slowMicros": dict(slow_micros() - before)}
-    rig.ask(node, "CONFIG", "SET", "slow-turn-usecs", 0)
-    return {"shortTurnShare": turns[f"le_{SLOW_TURN_MICROS}"] / turns["turns"]}, detail
 
 
 def _write_like_aof(rate: float, done: threading.Event) -> None:
@@ -176,7 +124,3 @@ def _search(server: Contender, load: Load, cell: Cell, _: float, run: Any) -> Sa
         "microsPerOperationUnderBound": 1e6 / (rate or lowest),
     }  # fmt: skip
     return metrics, {"limit": report["all"]["limit"], "outsideLimit": outside["limit"]}
-
-
-# The options that choose another method than `_once`.
-SPECIAL = {"under-micros": _search, "event": _during_event, "turns": _count_turns}
