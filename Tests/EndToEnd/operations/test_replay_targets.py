@@ -83,7 +83,7 @@ def test_unwatch_reaches_every_node_that_watches(nodes, tmp_path):
     quoted = (" ".join(f'"{word}"' for word in command.split()) for command in commands)
     (log := tmp_path / "watch.log").write_text("".join(f"1700000000.000000 [0 127.0.0.1:5000] {words}\n" for words in quoted))
     assert replay(nodes[0], log, "--cluster")["errors"] == 0
-    assert b"3" in [ask(node, "GET", "a") for node in nodes]
+    assert [ask(node, "GET", "a") for node in nodes if node.run("DBSIZE")] == [b"3"]
 
 
 def test_a_subscriber_needs_no_ping(node, tmp_path):
