@@ -1,5 +1,7 @@
 """Keeps leases alive while their loaders run, so that a lease can be short and ends soon after its process does."""
 
+import atexit
+import os
 import sys
 import threading
 import time
@@ -18,6 +20,8 @@ SECONDS_MIN = 1
 RENEWALS_PER_LEASE = 5
 # A loader that takes longer than this and than `lease` counts as hung, and another caller gets its key.
 LOAD_SECONDS_MAX = 600
+# How long a process with gevent waits at its exit for a renewal that is under way.
+EXIT_SECONDS_MAX = 5
 
 # A key and a token.
 Lease = tuple[str, int]
@@ -52,7 +56,7 @@ class Renewer:
         self._leases[lease] = time.monotonic()
         if not self._runner:
             try:
-                _start_native_thread(self._run)
+                _start_native_thread(self._run, stop=self._leases.clear)
             except RuntimeError as error:
                 logger.warning("leases are not renewed, so a slow load is not stored: %s", error)
 
@@ -119,10 +123,33 @@ class Renewer:
             client.disconnect_connection_pools()
 
 
-def _start_native_thread(run: Callable[[], None]) -> None:
+def _start_native_thread(run: Callable[[], None], stop: Callable[[], None]) -> None:
     """With gevent's patches a thread is a greenlet, which would stand still while a loader computes or blocks in a driver."""
     monkey = sys.modules.get("gevent.monkey")
-    if monkey is not None and monkey.is_module_patched("threading"):
-        sys.modules["gevent"].get_hub().threadpool.spawn(run)
-    else:
-        threading.Thread(target=run, name="coronet-cache-renewal", daemon=True).start()
+    if monkey is None or not monkey.is_module_patched("threading"):
+        return threading.Thread(target=run, name="coronet-cache-renewal", daemon=True).start()
+
+    def run_in_pool() -> None:
+        try:
+            run()
+        finally:
+            _pool_tasks.pop(run_in_pool, None)
+
+    _pool_tasks[run_in_pool] = (os.getpid(), stop)
+    sys.modules["gevent"].get_hub().threadpool.spawn(run_in_pool)
+
+
+# What runs in gevent's pool of threads: its process, and how it is told to end.
+_pool_tasks: dict[object, tuple[int, Callable[[], None]]] = {}
+
+
+@atexit.register
+def _end_pool_tasks() -> None:
+    """A thread of that pool crashes the process if it wakes while Python shuts down."""
+    deadline = time.monotonic() + EXIT_SECONDS_MAX
+    while stops := [stop for process, stop in _pool_tasks.copy().values() if process == os.getpid()]:
+        for stop in stops:
+            stop()
+        if time.monotonic() > deadline:
+            return
+        time.sleep(0.02)

@@ -355,6 +355,22 @@ def test_a_gevent_worker_tries_its_invalidations_at_exit_and_then_ends(start, la
     assert ask(node, "EXISTS", "price") == 0 if does_return else "the process exits" in program.log.read_text()
 
 
+def test_a_gevent_worker_that_has_just_held_a_lease_ends_without_a_crash():
+    """The garbage makes Python's shutdown last until the thread that renews wakes."""
+    program = """
+import gevent.monkey; gevent.monkey.patch_all()
+import time
+from coronet_cache.renewal import Renewer
+renewer = Renewer(lambda: None, False, 0.05, 1)
+renewer._renew = lambda: None
+renewer.hold(("key", 1))
+time.sleep(0.005)
+garbage = [{number: [number]} for number in range(100_000)]
+"""
+    environment = {**os.environ, "PYTHONPATH": str(BACKENDS / "python")}
+    assert [subprocess.run([sys.executable, "-c", program], env=environment, timeout=120).returncode for _ in range(8)] == [0] * 8
+
+
 def test_an_invalidation_is_repeated_on_a_cluster(launch):
     with entrance("proxy") as servers:
         program = launch(servers.nodes[0].port, options={**PATIENT, "cluster": True})
