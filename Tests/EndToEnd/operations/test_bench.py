@@ -150,10 +150,11 @@ def test_the_shape_of_the_json(server, tmp_path):
     assert percents == sorted(percents) and percents[-1] == 100 and micros == sorted(micros)
     assert abs(result["operations"] / result["elapsedSeconds"] - result["operationsPerSecond"]) < 1
     assert result["config"]["keys"] == 2000 and result["config"]["protocol"] == "resp2"
-    # Every option of the help is there, but for those about output and credentials.
+    # Every option of the help is there, but for those about output, credentials and a replay.
     text = subprocess.run([settings.CORONET, "bench", "--help"], capture_output=True, text=True, timeout=60).stdout
     options = {word[2:] for word in text.split() if word.startswith("--") and word[2:].replace("-", "").isalpha()}
     options -= {"user", "tls", "cacert", "cacertdir", "cert", "key", "sni", "verify-host", "insecure"}
+    options -= {"replay", "speed", "compare", "show-values", "yes"}
     assert options - {"json", "quiet", "version", "help"} <= set(result["config"]) | {"no"}
 
 

@@ -325,7 +325,7 @@ def passive_region(trial, is_cut=False):
 
 
 def active_region(trial):
-    trial.data = dataclasses.replace(trial.data, types=("string",), prefix=b"m:", hyperloglogs=False)
+    trial.data = dataclasses.replace(trial.data, types=("string",), prefix=b"m:", is_merged=True)
     if trial.is_written:
         # The last write wins, so each one carries the whole value.
         trial.data = dataclasses.replace(trial.data, string_bytes=50_000)

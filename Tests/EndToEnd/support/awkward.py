@@ -77,8 +77,8 @@ class Awkward:
     prefix: bytes = b""
     field_ttls: bool = True
     """Switch them off if Redis 7.0 has to replay the commands."""
-    hyperloglogs: bool = True
-    """They are strings, but regions do not merge them. Without them there are no tagged keys either, for the same reason."""
+    is_merged: bool = False
+    """Only the writes that regions merge: no HyperLogLogs, tagged keys or changes of a part of a string."""
     databases: tuple[int, ...] = (0, 3)
     """The others get a few keys, except in a cluster."""
 
@@ -121,7 +121,7 @@ class Awkward:
                 for name, soft_ms in (("soft:stale", 1), ("soft:fresh", 10**9)):
                     client = router.owner(key := self.key(name, soft_ms))
                     client.run("LEASE.SET", key, client.run("LEASE.GET", key, 600_000)[2], name, "PX", 2 * 10**9, "SOFT", soft_ms)
-            if first.knows("TAG.SET") and "string" in self.types and self.hyperloglogs:
+            if first.knows("TAG.SET") and "string" in self.types and not self.is_merged:
                 self._fill_tagged(router)
             for server in servers:
                 if b"role:master" in router.client(server).run("INFO", "replication"):
@@ -147,6 +147,9 @@ class Awkward:
 
     def _large(self, kind: str, field_ttls: bool) -> Iterator[Command]:
         key = self.large_key(kind)
+        if kind == "string" and self.is_merged:
+            yield ("SET", key, noise(0, self.string_bytes))
+            return
         if kind == "string":
             for first in range(0, self.string_bytes, 1 << 22):
                 yield ("APPEND", key, noise(first, min(1 << 22, self.string_bytes - first)))
@@ -173,9 +176,10 @@ class Awkward:
         if "string" in self.types:
             yield ("SET", self.key("binary\r\n\x00\xff key", 1), "v")
             yield ("SET", self.key("long key " * 200, 2), "v")
-            yield ("SETBIT", self.key("bitmap", 3), 100_003, 1)
-            for count in (20, 4000) if self.hyperloglogs else ():
-                yield ("PFADD", self.key(f"hll:{count}", count), *range(count))
+            if not self.is_merged:
+                yield ("SETBIT", self.key("bitmap", 3), 100_003, 1)
+                for count in (20, 4000):
+                    yield ("PFADD", self.key(f"hll:{count}", count), *range(count))
             for number, size in ((1, 2), (77, 70_000), (2**32 - 1, 0)) if flags else ():
                 yield ("MCSTORE", self.key(f"flagged:{number}", number), "set", f"{number} 0 {size}", noise(number, size))
         if "zset" in self.types:
@@ -201,6 +205,8 @@ class Awkward:
     def _changes(self, kind: str, number: int, step: int) -> list[Command]:
         key, new = self.large_key(kind), b"new:%d" % step
         other = key + b":other"
+        if kind == "string" and self.is_merged:
+            return [("SET", key, noise(step, self.string_bytes)), ("INCR", other)]
         if kind == "string":
             offset = number * self.string_bytes // self.count
             return [("SETRANGE", key, offset, new), ("APPEND", key, b"+"), ("SETBIT", key, offset * 8, step % 2), ("INCR", other)]

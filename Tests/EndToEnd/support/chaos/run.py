@@ -100,7 +100,7 @@ class Run:
         # `resting` must stay as it is. `busy` changes all the time, and must be the same on every copy.
         self.resting = Awkward(large_bytes=1_200_000, element_bytes=1000, string_bytes=300_000, small_keys=300)
         if self.is_merged:
-            self.resting = dataclasses.replace(self.resting, types=("string",), prefix=b"m:", hyperloglogs=False)
+            self.resting = dataclasses.replace(self.resting, types=("string",), prefix=b"m:", is_merged=True)
         self.busy = dataclasses.replace(
             self.resting, large_bytes=200_000, string_bytes=20_000, alone=True, prefix=self.resting.prefix + b"busy:")
         # The proxy has no WAIT: there, sync-replicas makes the reply wait for the replica.

@@ -35,7 +35,7 @@ DEFAULTS = {
     "tls-cluster": "no", "tls-replication": "no", "tls-auth-clients": "yes", "cluster-enabled": "no", "availability-zone": "",
     "cluster-config-file": "nodes.conf", "dbfilename": "dump.rdb", "appendonly": "no", "appenddirname": "appendonlydir",
     "appendfilename": "appendonly.aof", "aclfile": "", "tls-cert-file": "", "tls-key-file": "", "tls-ca-cert-file": "",
-    "tls-expected-peer-name": "", "logfile": "", "unixsocket": "", "cpus": "", "cpu-pinning": "yes",
+    "tls-expected-peer-name": "", "logfile": "", "unixsocket": "", "cpus": "", "cpu-pinning": "auto",
     "maxmemory-policy": "noeviction", "appendfsync": "everysec", "save": "3600 1 300 100 60 10000", "min-replicas-to-write": "0",
 }
 #: Those that name a file, which may be relative to `dir`.
