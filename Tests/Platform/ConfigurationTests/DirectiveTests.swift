@@ -79,7 +79,8 @@ import Testing
                 "memcached-unixsocket": "/x",
             ],
             .process: ["dir": "/elsewhere"],
-            .cores: ["cpus": "3"], .memory: ["value-compression-max-size": "1kb", "key-group": "x x"],
+            .cores: ["cpus": "3", "cpu-pinning": "no"],
+            .memory: ["value-compression-max-size": "1kb", "key-group": "x x"],
             .cluster: [
                 "cluster-announce-ip": "10.0.0.1", "cluster-config-file": "x",
                 "cluster-announce-hostname": "x", "availability-zone": "x",
