@@ -91,6 +91,8 @@ HARMLESS = {
 def test_a_migration_sweeps_its_table_only_if_it_may_change_rows(postgres, start, is_running):
     shop, cache = Shop(postgres), start()
     changing = CHANGING | (CHANGING_ON_18 if peers.version(postgres.binary) >= (18, 0) else {})
+    if peers.version(postgres.binary) < (14, 0):
+        del changing["detached_concurrently"]
     cases = HARMLESS | changing
     for name, (tables, *_) in cases.items():
         shop.run(f"CREATE SCHEMA {name}; GRANT USAGE ON SCHEMA {name} TO reader; SET search_path = {name}; {tables}")
@@ -176,6 +178,8 @@ def test_the_marker_of_version_0_8_0_needs_no_sweep(postgres, start):
 
 
 def test_a_sweep_waits_until_a_standby_has_the_migration(postgres, start):
+    if peers.version(postgres.binary) < (14, 0):
+        pytest.skip("only PostgreSQL 14 and later say when a standby has paused")
     shop, cache = Shop(postgres), start()
     with Postgres(standby_of=postgres) as standby, shop.follower(cache, options=["--standby", standby.url()]) as follower:
         wait_for_marker(cache)
