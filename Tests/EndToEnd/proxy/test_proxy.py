@@ -171,6 +171,8 @@ def test_limits_and_bad_input_affect_only_their_client(proxy):
         with proxy.connect() as connection:
             connection.send(b"GET a\r\n" + bad)
             assert connection.read_to_close().startswith(b"$-1\r\n-ERR Protocol error")
+    # The node has closed the connection that brought the large value, and the proxy dials again.
+    eventually(lambda: proxy.ask("GET", "big") == value, "the proxy does not reach the node again")
     with Connection(proxy.address, receive_buffer=4096) as slow:
         slow.send(b"MGET" + b" big" * 40 + b"\r\n")
         proxy.wait_for_log("unread replies exceed")
