@@ -215,7 +215,14 @@ def test_one_stalled_connection_runs_into_the_timeout(start):
         wait_for_connections(replica, 2)
         use_every_connection(primary, replica)
         relay.hold()
-        fill(primary, 100, size=20_000)
+        before = sent(primary)
+
+        def has_gap():
+            """One burst may all take the open connection."""
+            fill(primary, 15, size=20_000)
+            return min(now - then for now, then in zip(sent(primary), before, strict=True)) > 10_000
+
+        wait_for(has_gap, "the held connection carries nothing", seconds=60, every=0.3)
         ask(replica, "CONFIG", "SET", "repl-timeout", 2)
         replica.wait_for_log("nothing received within repl-timeout")
         ask(replica, "CONFIG", "SET", "repl-timeout", 60)

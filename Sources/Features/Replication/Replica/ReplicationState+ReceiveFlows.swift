@@ -107,10 +107,11 @@ extension ReplicationState {
                 let bytes = frames.reduce(0) { $0 + $1.bytes.count }
                 gauge.receivedBytes.add(bytes, ordering: .relaxed)
                 gauge.heldBytes.add(bytes, ordering: .relaxed)
-                if frames.isEmpty {
-                    shared.pieceCount.add(1, ordering: .relaxed)
-                } else {
+                if !frames.isEmpty {
                     report(.frames(frames), on: shared, &links)
+                } else if !link.input.isEmpty {
+                    // A part of a frame is progress. A probe is none, or it would hide a stalled connection from `repl-timeout`.
+                    shared.pieceCount.add(1, ordering: .relaxed)
                 }
             } catch {
                 links.close(link, reason: error.text)
