@@ -182,6 +182,20 @@ def test_a_bad_backup_or_a_used_cluster_changes_nothing(folder):
         assert "will evict keys or refuse them" in output and "OOM" in output and "again with --replace" in output
 
 
+def test_a_restore_with_functions_replaces_the_keys_of_a_full_cluster(folder):
+    with formed(1, cores=1) as cluster:
+        [node] = cluster.nodes
+        data = fill(cluster.nodes, 100)
+        node.run("FUNCTION", "LOAD", "#!lua name=shop\nredis.register_function('f', function() return 1 end)")
+        admin("backup", node.endpoint, folder)
+        node.run("FUNCTION", "FLUSH")
+        node.run("SETRANGE", "large", 64 << 20, "x")
+        node.run("CONFIG", "SET", "maxmemory", "32mb")
+        restore(cluster, folder, "--replace")
+        check(cluster.nodes, data)
+        assert node.run("FCALL", "f", 0) == 1
+
+
 def test_slots_that_move_meanwhile_start_the_backup_again(folder):
     with formed(2, cores=1) as cluster:
         first, second = sorted(cluster.nodes, key=lambda node: node.port)

@@ -2,7 +2,7 @@ import Wire
 
 /// A connection of its own for bulk data, on which a node may be silent for long. Every error names the node.
 final class NodeStream {
-    private let address: NodeAddress
+    let address: NodeAddress
     let connection: NodeConnection
     private var awaitedCount = 0
 
@@ -12,11 +12,17 @@ final class NodeStream {
     }
 
     /// Runs a command. An error reply is thrown.
-    func run(_ words: [String]) throws { try run(words.map { Array($0.utf8) }, called: words[0]) }
+    func run(_ words: [String]) throws {
+        if let text = try refusal(of: words.map { Array($0.utf8) }) {
+            throw AdminError("\(address): \(words[0]) failed: \(text)")
+        }
+    }
 
-    func run(_ words: [[UInt8]], called name: String) throws {
+    /// Runs a command, and returns its reply if that is an error.
+    func refusal(of words: [[UInt8]]) throws -> String? {
         let reply = try named { try connection.pipeline([words])[0] }
-        if case .error = reply { throw AdminError("\(address): \(name) failed: \(reply.text)") }
+        if case .error = reply { return reply.text }
+        return nil
     }
 
     /// - Parameter count: the replies that `awaitReplies` is to read.
