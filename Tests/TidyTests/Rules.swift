@@ -215,7 +215,6 @@ enum Rules {
             "libpq is loaded with dlopen(3), and takes handles and C strings",
         "Etcd/HTTPSession.swift": "libcurl takes a handle, C strings and a callback",
         "Proxy/Program/ProxyCore.swift": "a buffer is lent to the ring until its send is over",
-        "Proxy/Program/ProxyProgram.swift": "unlink(2) of the Unix socket",
         "coronet/Memcached/MemcachedCommandLine+Directives.swift": "access(2) and getpwnam(3) take C strings",
         "coronet/Secrets.swift": "the process list shows the C strings of the arguments",
         "coronet/Terminal.swift": "write(2) before there is a log, and in a signal handler",

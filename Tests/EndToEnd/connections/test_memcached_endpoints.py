@@ -62,6 +62,13 @@ def test_the_socket_serves_every_protocol(serve, path):
     assert ask(server, "GET", "k1") == b"x"
 
 
+@pytest.mark.parametrize("serve", ["proxy"], indirect=True)
+def test_a_proxy_that_stops_leaves_the_socket_to_its_successor(serve):
+    first, second = serve(), serve()
+    first.stop()
+    assert say(second, "get missing") == ["END"]
+
+
 def test_the_socket_of_a_killed_server_is_replaced(serve):
     first = serve()
     first.kill()

@@ -77,7 +77,7 @@ final class Backend: Connection {
     var skippedError: String?
     var lastProgress = Instant.past
     var lastSignOfLife = Instant.past
-    /// The node has refused a command, perhaps one that was to end a watch or a subscription.
+    /// The node has refused a command, perhaps one that was to end a watch or a subscription, or is about to close the connection.
     var wasRefused = false
     /// The node has accepted `HELLO SHARED`.
     var isCoronet = false

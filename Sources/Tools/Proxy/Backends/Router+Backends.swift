@@ -328,7 +328,9 @@ extension Router {
             return receiveInvalidation(reply, from: backend)
         }
         guard let request = backend.requests.first else { return close(backend, because: "unexpected reply") }
-        if let error, error.hasPrefix("NOPERM") { backend.wasRefused = true }
+        if let error, error.hasPrefix("NOPERM") || error.hasPrefix("ERR Protocol error") {
+            backend.wasRefused = true
+        }
         if backend.skippedReplies < backend.leadingReplies(of: request) {
             backend.skippedReplies += 1
             backend.skippedError = backend.skippedError ?? error

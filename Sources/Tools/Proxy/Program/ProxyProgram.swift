@@ -51,8 +51,6 @@ package struct ProxyProgram {
         {
             try startCore(on: cpu, with: listeners)
         }
-        // Unsafe: the call only reads the path.
-        defer { if let path = options.memcachedSocket { _ = unsafe unlink(path) } }
         // A thread may have accepted clients already, so a signal waits for the orderly stop below.
         while runningCores.value.load(ordering: .relaxed) < cpus.count {
             if let text = context.failure.withLock({ $0 }) { throw Failure(description: text) }
