@@ -1,2 +1,2 @@
 /// The version of all of Coronet's programs.
-package let coronetVersion = "0.8.0"
+package let coronetVersion = "0.9.0"
