@@ -68,8 +68,8 @@ CONDITIONS = {
 GOAL = "Coronet's goal is 200,000 requests/s for each core with a p99 under 1 ms"
 # The cells of SCALING.
 ARRANGEMENTS = ("one core", "main port", "core ports", "two nodes")
-# The cells of LOADED at the goal's rate.
-EVERYTHING_ON, ALONE = "200,000/s", "200,000/s, alone"
+# The cells of STEPS with default priorities, which stand beside the peers' and in no other table.
+EVERYTHING_ON, ALONE, FLOOR = "everything on", "alone", "floor"
 # The cell of SECURED at partial load.
 PARTIAL = "pipeline 1, 30,000/s"
 
@@ -230,8 +230,8 @@ def _headline_without_steps(result: Result) -> str:
     rows: Rows = {
         "**Alone**, no pipelining: peak requests/s": (_rate, *_one_core(1024, 1)[:2]),
         "Alone: peak requests/s": (_rate, *_one_core(1024, 16)[:2]),
-        "Alone: p99 at 200,000 requests/s, µs": (_p99, LOADED, ALONE),
-        "**Everything on**: p99 at 200,000 requests/s, µs": (_p99, LOADED, EVERYTHING_ON),
+        "Alone: p99 at 200,000 requests/s, µs": (_p99, LOADED, "200,000/s, alone"),
+        "**Everything on**: p99 at 200,000 requests/s, µs": (_p99, LOADED, "200,000/s"),
         "**Full cache**: CPU per `SET` of 100 B that evicts, pipelines of 32, µs": (_cpu, FULL, "100 B, LRU"),
         "**Default settings**, `redis-benchmark`, no pipelining, 1 client: `GET`s/s of 100 B": (_rate, DEFAULTS, "1 client"),
         "The same with 50 clients": (_rate, DEFAULTS, "50 clients"),
@@ -271,15 +271,21 @@ def latency(result: Result) -> str:
         "Requests/s until the p99 reaches 1 ms": (_under_bound, LOADED, ""),
         "The same outside pauses": (partial(_under_bound, metric=OUTSIDE_P99), LOADED, ""),
     }
+
+    def step(figure: Callable[[Result, Place], str], cell: str = EVERYTHING_ON) -> tuple[Callable[[Result, Place], str], str, str]:
+        """The floor has no features, and a cell of its own."""
+        return lambda found, at: figure(found, step_place(FLOOR) if at[1:] == (EVERYTHING_ON, "floor") else at), STEPS, cell
+
     at_goal: Rows = {f"p99 with pipelines of {depth}, µs": (_p99, LOADED, cell) for depth, cell in _goal_cells(result).items()}
     at_goal |= {
-        "p99 outside pauses, µs": (partial(_p99, metric=OUTSIDE_P99), LOADED, EVERYTHING_ON),
-        "Requests left out around pauses, %": (_of("leftOutShare", figures.share), LOADED, EVERYTHING_ON),
-        "CPU per request, µs": (_cpu, LOADED, EVERYTHING_ON),
-        "Reads that hit, %": (_hits, LOADED, EVERYTHING_ON),
-        "Writes that evict, %": (_evicting, LOADED, EVERYTHING_ON),
-        "Alone: p99, µs": (_p99, LOADED, ALONE),
-        "Alone: CPU per request, µs": (_cpu, LOADED, ALONE),
+        f"p99 with pipelines of {CURVE_PIPELINE}, µs": step(_p99),
+        "p99 outside pauses, µs": step(partial(_p99, metric=OUTSIDE_P99)),
+        "Requests left out around pauses, %": step(_of("leftOutShare", figures.share)),
+        "CPU per request, µs": step(_cpu),
+        "Reads that hit, %": step(_hits),
+        "Writes that evict, %": step(_evicting),
+        "Alone: p99, µs": step(_p99, ALONE),
+        "Alone: CPU per request, µs": step(_cpu, ALONE),
     }
     parts = [_by_server(result, rows, has_floor=True), _by_server(result, at_goal, "At 200,000 requests/s", has_floor=True)]
     if STEPS in result.measured_scenarios():
@@ -296,6 +302,7 @@ def steps(result: Result) -> str:
             _cpu(result, step_place(cell)),
         ]
         for cell, title in (STEP_TITLES | SHALLOW_TITLES).items()
+        if cell not in (FLOOR, ALONE, EVERYTHING_ON)
     ]
     head = ["At 200,000 requests/s", "p99 of all requests, µs", "p99 outside pauses, µs", "Left out, %", "CPU per request, µs"]
     return figures.table(head, rows)

@@ -19,7 +19,7 @@ STEP_TITLES = {
     "floor": "The floor",
     "floor, disk writes": "The floor, beside as many disk writes as the AOF's",
     "alone": "The node alone",
-    "real-time, alone": "With `core-realtime yes`",
+    "real-time, alone": "Alone, with `core-realtime yes`",
     "real-time, no AOF": "Plus eviction, a replica and the cluster bus",
     "real-time, appendfsync no": "Plus an AOF with `appendfsync no`",
     "real-time, everything on": "Everything on: the same with `everysec`",

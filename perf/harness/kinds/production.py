@@ -24,8 +24,7 @@ def measure(scenario: Scenario, cells: Sequence[Cell], servers: Sequence[Contend
     closed = replace(run, generator=secured.generator(run.generator))
     with contextlib.ExitStack() as stack:
         targets = [stack.enter_context(_serving(server)) for server in servers]
-        for cell in cells:
-            yield from cost.measure_group(scenario, cell, targets, unprobed if "rate" in cell.options else closed)
+        yield from cost.measure_cells(scenario, cells, targets, lambda cell: unprobed if "rate" in cell.options else closed)
 
 
 @contextlib.contextmanager
