@@ -182,18 +182,26 @@ def test_a_bad_backup_or_a_used_cluster_changes_nothing(folder):
         assert "will evict keys or refuse them" in output and "OOM" in output and "again with --replace" in output
 
 
-def test_a_restore_with_functions_replaces_the_keys_of_a_full_cluster(folder):
+def test_a_full_cluster_is_replaced_if_it_has_the_functions_and_else_keeps_its_keys(folder):
+    library = "#!lua name=shop\nredis.register_function('f', function() return %d end)"
     with formed(1, cores=1) as cluster:
         [node] = cluster.nodes
+
+        def overfill():
+            node.run("SETRANGE", "large", 64 << 20, "x")
+            node.run("CONFIG", "SET", "maxmemory", "32mb")
+
         data = fill(cluster.nodes, 100)
-        node.run("FUNCTION", "LOAD", "#!lua name=shop\nredis.register_function('f', function() return 1 end)")
+        node.run("FUNCTION", "LOAD", library % 1)
         admin("backup", node.endpoint, folder)
-        node.run("FUNCTION", "FLUSH")
-        node.run("SETRANGE", "large", 64 << 20, "x")
-        node.run("CONFIG", "SET", "maxmemory", "32mb")
+        overfill()
         restore(cluster, folder, "--replace")
         check(cluster.nodes, data)
-        assert node.run("FCALL", "f", 0) == 1
+        node.run("CONFIG", "SET", "maxmemory", 0)
+        node.run("FUNCTION", "LOAD", "REPLACE", library % 2)
+        overfill()
+        assert "run FLUSHALL there first" in restore(cluster, folder, "--replace", status=1)
+        assert node.run("DBSIZE") == 101
 
 
 def test_slots_that_move_meanwhile_start_the_backup_again(folder):

@@ -92,16 +92,18 @@ package struct ClusterRestore {
         let streams = try shards.map {
             try client.stream(to: $0.primary.address, silenceSeconds: timeoutSeconds)
         }
-        // Before anything is deleted, since a node may refuse a library. One that only lacks the memory gets them afterwards.
-        let full = try streams.filter { stream in
-            let refusal = try loadLibraries(over: stream)
-            if let refusal, !(replaces && refusal.isForMemory) { throw refusal.error }
-            return refusal != nil
+        // Before anything is deleted, since a node may refuse a library. A full one refuses even those that it has.
+        for stream in streams where !libraries.isEmpty {
+            let present = try client.libraries(of: stream.address) ?? [:]
+            for (name, code) in libraries.sorted(by: { $0.key < $1.key }) where present[name] != code {
+                let command = ["FUNCTION", "LOAD", "REPLACE"].map { Array($0.utf8) } + [code]
+                guard let text = try stream.refusal(of: command) else { continue }
+                let advice = text.hasPrefix("OOM") ? " Raise maxmemory, or run FLUSHALL there first." : ""
+                throw AdminError(
+                    "\(stream.address): loading function library \(name) failed: \(text)\(advice)")
+            }
         }
         for stream in streams where replaces { try stream.run(["FLUSHALL", "SYNC"]) }
-        for stream in full {
-            if let refusal = try loadLibraries(over: stream) { throw refusal.error }
-        }
         // After this command a node treats the connection's writes as a copy, which waits for compression.
         for (stream, shard) in zip(streams, shards) where targets.takePieces {
             let slots = Set(shard.slots.joined())
@@ -130,17 +132,6 @@ package struct ClusterRestore {
             say("Warning: \(text); raise maxmemory to keep all.")
         }
         say("Restored \(counted(export.keyCount, "key")).")
-    }
-
-    /// Returns the node's first refusal.
-    private func loadLibraries(over stream: NodeStream) throws -> (error: AdminError, isForMemory: Bool)? {
-        for (name, code) in libraries.sorted(by: { $0.key < $1.key }) {
-            let command = ["FUNCTION", "LOAD", "REPLACE"].map { Array($0.utf8) } + [code]
-            guard let text = try stream.refusal(of: command) else { continue }
-            let error = AdminError("\(stream.address): loading function library \(name) failed: \(text)")
-            return (error, text.hasPrefix("OOM"))
-        }
-        return nil
     }
 
     /// Returns the libraries of all files.
