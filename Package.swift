@@ -304,7 +304,7 @@ let package = Package(
             swiftSettings: house),
         .executableTarget(
             name: "hitratio", dependencies: ["Keyspace", "PerfSupport"], path: "perf/hitratio",
-            exclude: ["README.md", "curve", "flood", "placement", "run"],
+            exclude: ["README.md", "curve", "run"],
             swiftSettings: house),
         .executableTarget(
             name: "many-cores",
