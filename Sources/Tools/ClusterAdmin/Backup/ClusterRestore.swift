@@ -92,16 +92,9 @@ package struct ClusterRestore {
         let streams = try shards.map {
             try client.stream(to: $0.primary.address, silenceSeconds: timeoutSeconds)
         }
-        // Before anything is deleted, since a node may refuse a library. A full one refuses even those that it has.
-        for stream in streams where !libraries.isEmpty {
-            let present = try client.libraries(of: stream.address) ?? [:]
-            for (name, code) in libraries.sorted(by: { $0.key < $1.key }) where present[name] != code {
-                let command = ["FUNCTION", "LOAD", "REPLACE"].map { Array($0.utf8) } + [code]
-                guard let text = try stream.refusal(of: command) else { continue }
-                let advice = text.hasPrefix("OOM") ? " Raise maxmemory, or run FLUSHALL there first." : ""
-                throw AdminError(
-                    "\(stream.address): loading function library \(name) failed: \(text)\(advice)")
-            }
+        // Before anything is deleted, since a node may refuse a library.
+        for (name, code) in libraries.sorted(by: { $0.key < $1.key }) {
+            for stream in streams { try load(library: name, code, over: stream) }
         }
         for stream in streams where replaces { try stream.run(["FLUSHALL", "SYNC"]) }
         // After this command a node treats the connection's writes as a copy, which waits for compression.
@@ -132,6 +125,17 @@ package struct ClusterRestore {
             say("Warning: \(text); raise maxmemory to keep all.")
         }
         say("Restored \(counted(export.keyCount, "key")).")
+    }
+
+    private func load(library name: String, _ code: [UInt8], over stream: NodeStream) throws {
+        let command = ["FUNCTION", "LOAD", "REPLACE"].map { Array($0.utf8) } + [code]
+        guard var text = try stream.refusal(of: command) else { return }
+        if text.hasPrefix("OOM") {
+            // A full node refuses even a library that it has.
+            guard try client.libraries(of: stream.address)?[name] != code else { return }
+            text += " Raise maxmemory, or run FLUSHALL there first."
+        }
+        throw AdminError("\(stream.address): loading function library \(name) failed: \(text)")
     }
 
     /// Returns the libraries of all files.

@@ -31,14 +31,18 @@ final class NodeStream {
         try named { try connection.send(commands) }
     }
 
-    /// Throws the first error among them.
+    /// Throws the first error among them, also if the node has closed the connection after it.
     func awaitReplies() throws {
         var refusal: String?
-        try named {
-            try connection.read(exchange(&awaitedCount, with: 0), waitForMore: connection.fill) { reply in
-                guard refusal == nil, reply.byte(at: 0) == UInt8(ascii: "-") else { return }
-                refusal = reply.extracting(1..<reply.byteCount - 2).text
+        do {
+            try named {
+                try connection.read(exchange(&awaitedCount, with: 0), waitForMore: connection.fill) { reply in
+                    guard refusal == nil, reply.byte(at: 0) == UInt8(ascii: "-") else { return }
+                    refusal = reply.extracting(1..<reply.byteCount - 2).text
+                }
             }
+        } catch {
+            if refusal == nil { throw error }
         }
         if let refusal { throw AdminError("\(address) refused a key: \(refusal)") }
     }
