@@ -166,16 +166,15 @@ def test_a_half_closed_client_gets_every_reply(proxy):
 def test_limits_and_bad_input_affect_only_their_client(proxy):
     value = random.Random(1).randbytes(1 << 20)
     assert proxy.ask("SET", "big", value) == b"OK"
+    # First, since a thread logs one warning a second, and the large value may cause one.
+    with Connection(proxy.address, receive_buffer=4096) as slow:
+        slow.send(b"MGET" + b" big" * 40 + b"\r\n")
+        proxy.wait_for_log("unread replies exceed")
     assert proxy.ask("SET", "big", value * 3).startswith("ERR")
     for bad in (b"*1\r\n$x\r\n", b"*1\r\n$9000000\r\n"):
         with proxy.connect() as connection:
             connection.send(b"GET a\r\n" + bad)
             assert connection.read_to_close().startswith(b"$-1\r\n-ERR Protocol error")
-    # The node has closed the connection that brought the large value, and the proxy dials again.
-    eventually(lambda: proxy.ask("GET", "big") == value, "the proxy does not reach the node again")
-    with Connection(proxy.address, receive_buffer=4096) as slow:
-        slow.send(b"MGET" + b" big" * 40 + b"\r\n")
-        proxy.wait_for_log("unread replies exceed")
     assert proxy.ask("GET", "big") == value
 
 
