@@ -114,7 +114,8 @@ def test_every_step_is_in_the_manual_and_the_chart(stored, tmp_path):
     published.write(with_steps(stored, {"alone": 770, "everything on": 50_000}), tmp_path)
     assert {cell["name"] for cell in stored.scenarios[readings.STEPS]["cells"]} == {*readings.STEP_TITLES, *readings.SHALLOW_TITLES}
     manual, chart = (tmp_path / "docs/performance.md").read_text(), (tmp_path / published.CHART).read_text()
-    assert manual.count("| 770 |") == manual.count("| Alone: p99, µs | 770 |") == 1 and "| p99 with pipelines of 16, µs | overloaded |" in manual
+    assert manual.count("| 770 |") == manual.count("| Alone: p99, µs | 770 |") == 1
+    assert "| p99 with pipelines of 16, µs | overloaded |" in manual
     assert all(title in manual for cell, title in readings.STEP_TITLES.items() if "real-time" in cell or "disk" in cell)
     assert published.RATES_CHART in manual and (tmp_path / published.RATES_CHART).exists()
     assert chart.count(">0.30 ms<") == 6 and ">0.77 ms<" in chart and ">overloaded<" in chart

@@ -33,6 +33,9 @@ TTL_SECONDS = 1_000_000
 def framework(request):
     if request.param != "django":
         programs.require("ruby" if request.param == "rails" else "debootstrap")
+    if request.param == "debian-13":
+        # Its first run installs the system, which takes longer than a program may be silent.
+        subprocess.run([CLIENTS / "debian-13", "true"], check=True)
     return request.param
 
 

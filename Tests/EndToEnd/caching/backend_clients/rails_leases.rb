@@ -42,12 +42,7 @@ class Leases < Minitest::Test
     rescue NotImplementedError
       true
     end,
-    throw: ->(call) { catch(:out) { call.call { throw :out, true } && false } },
-    timeout: lambda do |call|
-      Timeout.timeout(0.005) { call.call { sleep } } && false
-    rescue Timeout::Error
-      true
-    end
+    throw: ->(call) { catch(:out) { call.call { throw :out, true } && false } }
   }.freeze
 
   def with_keys(prepare, what)
@@ -114,9 +109,20 @@ class Leases < Minitest::Test
   CALLERS.to_a.product(EXITS.to_a) do |(name, call), (way, leave)|
     define_method("test_#{name}_is_left_by_#{way}") do
       scenario = ->(keys) { leave.call(->(&body) { call.call(keys, &body) }) }
-      next with_keys(nil, way) { |keys| assert scenario.call(keys) } if way == :timeout
-
       assert_operator fail_each_call(nil, way, &scenario), :>=, 2
+    end
+  end
+
+  # A time-out that strikes before the loader runs is tried again with twice the time.
+  CALLERS.each do |name, call|
+    define_method("test_#{name}_is_left_by_timeout") do
+      (0..).find do |attempt|
+        with_keys(nil, "timeout") do |keys|
+          loading = false
+          assert_raises(Timeout::Error) { Timeout.timeout(0.005 * (2**attempt)) { call.call(keys) { (loading = true) && sleep } } }
+          break unless loading
+        end
+      end
     end
   end
 
