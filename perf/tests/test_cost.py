@@ -22,11 +22,22 @@ class Generator:
         return {"cpuMicrosPerOperation": 1.0}, {"operations": 1}
 
 
-def test_all_servers_are_filled_before_one_is_measured():
+def measure(sizes, options):
     generator = Generator()
-    cell = SimpleNamespace(name="cell", options={}, setup=SimpleNamespace(cores=1), load=SimpleNamespace(seconds=1, per=1))
+    loads = [SimpleNamespace(seconds=1, per=1, keys=10, value_size=size) for size in sizes]
+    cells = [SimpleNamespace(name=load.value_size, options=options, setup=SimpleNamespace(cores=1), load=load) for load in loads]
     scenario = SimpleNamespace(name="scenario", servers=("a", "b"), calls=False)
     run = SimpleNamespace(generator=generator, repetition=0)
-    measured = list(cost.measure(scenario, [cell], [SimpleNamespace(name="a"), SimpleNamespace(name="b")], run))
-    assert generator.said == ["fill a", "warm a", "fill b", "warm b", "measure a", "measure b"]
+    return list(cost.measure(scenario, cells, [SimpleNamespace(name="a"), SimpleNamespace(name="b")], run)), generator.said
+
+
+def test_all_servers_are_filled_before_one_is_measured():
+    measured, said = measure(["64"], {})
+    assert said == ["fill a", "warm a", "fill b", "warm b", "measure a", "measure b"]
     assert [each.server for each in measured] == ["a", "b"]
+
+
+def test_cells_take_turns_and_each_finds_its_own_data():
+    measured, said = measure(["64", "1024"], {"rounds": 2})
+    assert [f"{each.cell}{each.server}" for each in measured] == ["64a", "64b", "1024a", "1024b", "1024b", "1024a", "64b", "64a"]
+    assert said.count("fill a") == said.count("fill b") == 3

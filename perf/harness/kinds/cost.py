@@ -31,8 +31,8 @@ def measure_cells(scenario, cells, servers, run_of):
             present = [server for server in servers if lineup.role(server.name) in cell.options.get("servers", scenario.servers)]
             sample = run.repetition * cell.options.get("rounds", 1) + turn
             for server in present:
-                if turn == 0 or stored[server] != data:
-                    stored[server] = data
+                if turn == 0 or stored[server.name] != data:
+                    stored[server.name] = data
                     run.generator.populate(server, cell.load)
                     run.generator.run(server, cell.load, WARM_SECONDS)
             for server in present[::step]:
