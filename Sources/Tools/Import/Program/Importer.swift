@@ -9,7 +9,7 @@ import Wire
 package final class Importer {
     private static let pollMicros: UInt32 = 200_000
     /// The source counts as quiet after this long without a write.
-    private static let quietMillis: UInt64 = 1000
+    static let quietMillis: UInt64 = 1000
     /// A failover with Redis's default `cluster-node-timeout` takes less.
     private static let failoverMillis: UInt64 = 30_000
 
@@ -68,7 +68,7 @@ package final class Importer {
             }
             if let loss { throw ImportError(loss) }
         }
-        conclude()
+        report(summary.done(evictedCount: evictedCount, loss: loss))
     }
 
     /// Begins anew, without import mode.
@@ -119,7 +119,7 @@ package final class Importer {
                     status.lacksMemory && keeper != nil && context.target.withLock { $0.mayEvict }
                 throw ImportError(couldEvict ? "\(failure); \(ImportPlan.evictionAdvice)" : failure)
             }
-            if try showProgress(isSteady: isSteady) { return }
+            if try isComplete(isSteady: isSteady) { return }
         }
     }
 
@@ -348,15 +348,13 @@ package final class Importer {
         copiedLibraries = Set(libraries.keys)
     }
 
-    // MARK: Reporting
+    // MARK: Finishing
 
-    private func total(_ value: (CopierPanel.Status) -> Int) -> Int {
-        workers.reduce(0) { $0 + value($1.status) }
-    }
+    private var summary: ImportSummary { ImportSummary(plan: plan, context: context, workers: workers) }
 
-    /// Returns whether the import is complete.
-    private func showProgress(isSteady: Bool) throws -> Bool {
-        let (now, keys) = (SystemClock.monotonic, total(\.keyCount))
+    /// Also reports the progress.
+    private func isComplete(isSteady: Bool) throws -> Bool {
+        let now = SystemClock.monotonic
         if let finishingSince, options.hasTimedOut(since: finishingSince) {
             throw ImportError(
                 "the source was not quiet, or the target did not catch up, within \(options.timeoutSeconds) s"
@@ -365,43 +363,20 @@ package final class Importer {
         let coversAll =
             options.isFromMemcached || workers.reduce(0) { $0 + $1.slots.joined().count } == Slot.count
         guard coversAll, !workers.isEmpty, workers.allSatisfy(\.status.hasCopy) else {
-            let done = total { $0.keyCount + $0.expiredCount + $0.keptCount }
-            let seconds =
-                done == 0
-                ? nil
-                : Int(
-                    Double(now.nanoseconds(since: began)) / 1e9 * Double(max(0, plan.keyCount - done))
-                        / Double(done))
-            report(
-                ImportEvent(
-                    "progress",
-                    "Copying: \(min(99, done * 100 / max(1, plan.keyCount)))%, \(counted(keys, "key"))"
-                        + (seconds.map { ", about \($0) s left" } ?? ""),
-                    [("keys", .integer(keys)), ("seconds_left", seconds.map(JSON.integer) ?? .null)]))
+            report(summary.copying(forSeconds: Double(now.nanoseconds(since: began)) / 1e9))
             hasCaughtUp = false
             return false
         }
         guard plan.method == .replication else { return isSteady }
-        let (lag, writes) = (workers.map { $0.lagSeconds(at: now) }.max() ?? 0, total(\.writeCount))
+        let lag = workers.map { $0.lagSeconds(at: now) }.max() ?? 0
         let completeAt = isSteady ? workers.map { $0.completeAt ?? .past }.min() ?? .past : .past
         guard options.follows else { return completeAt > .past }
-        let fields: [(String, JSON)] = [
-            ("keys", .integer(keys)), ("writes", .integer(writes)),
-            ("lag_seconds", .number((lag * 10).rounded() / 10)),
-        ]
         let isCaughtUp = completeAt > .past && lag < 1
         if isCaughtUp { for worker in workers { worker.panel.status.withLock { $0.copyCount = 0 } } }
         if isCaughtUp, !exchange(&hasCaughtUp, with: true) {
-            let text =
-                plan.mustKeepAllKeys && evictedCount > 0
-                ? "Caught up, but the target lacks keys. Do not switch the clients: the import will end with status 1."
-                : "Caught up. To finish, stop the writes to the source and press Ctrl-C."
-            report(ImportEvent("caught-up", text, fields + [("evicted", .integer(evictedCount))]))
+            report(summary.caughtUp(lagSeconds: lag, evictedCount: evictedCount))
         }
-        report(
-            ImportEvent(
-                "progress", "Following: \(counted(writes, "write")), \((lag * 10).rounded() / 10) s behind",
-                fields))
+        report(summary.following(lagSeconds: lag))
         guard let finishingSince, completeAt > finishingSince,
             !context.hasFunctionChange.load(ordering: .relaxed)
         else { return false }
@@ -437,68 +412,5 @@ package final class Importer {
         throw ImportError(
             "the target has all writes, but \(counted(ours, "key")) where the source has \(theirs); has another client written to it?"
         )
-    }
-
-    private func conclude() {
-        var lines: [String] = []
-        let layout = context.source.withLock { $0 }
-        let offsets = workers.compactMap { worker in
-            worker.status.position.flatMap { position in
-                layout?.shard(with: worker.slots).map { ($0.primary, position) }
-            }
-        }
-        if options.follows {
-            lines = offsets.map { "The target has all writes of \($0) up to its offset \($1.offset)." }
-            lines.append(
-                "Nothing is outstanding, and the source has had no write for \(Self.quietMillis / 1000) s.")
-        }
-        let (keys, expired, kept, others) = (
-            total(\.keyCount), total(\.expiredCount), total(\.keptCount), total(\.otherDatabaseCount)
-        )
-        if let loss { lines.append("Warning: \(loss).") }
-        let givenTTL = total(\.defaultTTLCount)
-        if givenTTL > 0 {
-            lines.append(
-                "The source has \(counted(givenTTL, "key")) without a TTL. A copy may be stale, so each got one of 30 to 60 minutes; --max-ttl chooses another."
-            )
-        }
-        let (conflicts, unreadable) = (context.listings.conflictCount, total(\.unreadableCount))
-        if conflicts > 0 {
-            lines.append(
-                "Warning: the servers disagree about \(counted(conflicts, "key")), which were left out. So the pool has changed, and a key "
-                    + "that only one server has may be a leftover too; --max-ttl bounds how long it stays.")
-        }
-        if unreadable > 0 {
-            lines.append(
-                "Warning: memcached cannot be asked for \(counted(unreadable, "key")) with spaces and more than 186 bytes, which were left out."
-            )
-        }
-        if let wayBack = options.wayBack { lines.append("The way back: \(wayBack)") }
-        let details = [
-            (total(\.writeCount), total(\.writeCount) == 1 ? "write followed" : "writes followed"),
-            (expired, "had expired"),
-            (kept, "were on the target already"),
-            (others, "of other databases left out"),
-        ]
-        lines.append(
-            (["Imported \(counted(keys, "key"))"] + details.filter { $0.0 > 0 }.map { "\($0) \($1)" }).joined(
-                separator: "; ") + ".")
-        let shards = offsets.map {
-            JSON.members([
-                ("primary", .text("\($0)")), ("replication_id", .text($1.history)),
-                ("offset", .integer($1.offset)),
-            ])
-        }
-        report(
-            ImportEvent(
-                "done", lines.joined(separator: "\n"),
-                [
-                    ("keys", .integer(keys)), ("writes", .integer(total(\.writeCount))),
-                    ("expired", .integer(expired)), ("kept", .integer(kept)),
-                    ("left_out", .integer(others)), ("evicted", .integer(evictedCount)),
-                    ("conflicting", .integer(conflicts)), ("unreadable", .integer(unreadable)),
-                    ("given_ttl", .integer(givenTTL)),
-                    ("way_back", options.wayBack.map(JSON.text) ?? .null), ("shards", .array(shards)),
-                ]))
     }
 }
