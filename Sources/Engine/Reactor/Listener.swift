@@ -36,7 +36,28 @@ package enum Listener {
         host: String, port: UInt16, backlog: Int32 = 511, reusePort: Bool = true,
         keepAliveSeconds: Int32 = 300
     ) throws(Failure) -> Int32 {
-        let name = host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+        let descriptor = try bound(host: host, port: port, reusePort: reusePort)
+        setUp(descriptor, keepAliveSeconds: keepAliveSeconds)
+        guard Glibc.listen(descriptor, backlog) == 0 else {
+            let failed = failure(name(host: host, port: port), errno)
+            _ = close(descriptor)
+            throw failed
+        }
+        return descriptor
+    }
+
+    /// Throws if the address cannot be had, or another socket has the port, even one that would share it.
+    /// It does not listen: a client that came meanwhile would be connected and then reset.
+    package static func requireFree(host: String, port: UInt16) throws(Failure) {
+        _ = close(try bound(host: host, port: port, reusePort: false))
+    }
+
+    private static func name(host: String, port: UInt16) -> String {
+        host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
+    }
+
+    private static func bound(host: String, port: UInt16, reusePort: Bool) throws(Failure) -> Int32 {
+        let name = name(host: host, port: port)
         var hints = unsafe addrinfo()
         // As Redis: a name stands for its IPv4 address, whichever the system would prefer.
         unsafe hints.ai_family = host.contains(":") ? AF_INET6 : AF_INET
@@ -57,10 +78,7 @@ package enum Listener {
         if family == AF_INET6 {
             _ = coronet_set_socket_option(descriptor, Int32(IPPROTO_IPV6), IPV6_V6ONLY, 1)
         }
-        setUp(descriptor, keepAliveSeconds: keepAliveSeconds)
-        guard unsafe bind(descriptor, address.pointee.ai_addr, address.pointee.ai_addrlen) == 0,
-            Glibc.listen(descriptor, backlog) == 0
-        else {
+        guard unsafe bind(descriptor, address.pointee.ai_addr, address.pointee.ai_addrlen) == 0 else {
             let failed = failure(name, errno)
             _ = close(descriptor)
             throw failed

@@ -87,7 +87,7 @@ package struct ConfigCheck {
             var (usable, isTaken) = (0, false)
             for address in settings.bind {
                 do throws(Listener.Failure) {
-                    _ = close(try Listener.tcp(host: address.host, port: port, reusePort: false))
+                    try Listener.requireFree(host: address.host, port: port)
                     usable += 1
                 } catch {
                     if error.errno == EADDRINUSE {

@@ -125,8 +125,7 @@ struct NodeListeners {
         }
     }
 
-    /// One address on every core. The first listener refuses to share the port, so that another program's (or
-    /// node's) port is noticed; it is closed again before the real ones, which share it among the cores.
+    /// One address on every core. The cores share the port, and would silently share it with another program too.
     private mutating func openEverywhere(_ host: String, _ port: UInt16, isTLS: Bool, _ settings: Settings)
         throws(Listener.Failure)
     {
@@ -144,8 +143,7 @@ struct NodeListeners {
         var attemptsLeft = 25
         while true {
             do throws(Listener.Failure) {
-                _ = Glibc.close(try Listener.tcp(host: host, port: port, reusePort: false))
-                return
+                return try Listener.requireFree(host: host, port: port)
             } catch {
                 attemptsLeft -= 1
                 guard error.errno == EADDRINUSE, attemptsLeft > 0 else { throw error }

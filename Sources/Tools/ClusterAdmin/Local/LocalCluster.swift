@@ -56,7 +56,7 @@ package final class LocalCluster {
             }
             for port in [node.port, node.port + LocalLayout.busPortOffset] {
                 do {
-                    close(try Listener.tcp(host: node.host, port: port, reusePort: false))
+                    try Listener.requireFree(host: node.host, port: port)
                 } catch {
                     let advice = stored == nil ? "choose another --port" : "is this cluster already running?"
                     let role = port == node.port ? "" : " (the bus port of \(node))"

@@ -67,7 +67,7 @@ extension ProxyListener {
             let name = storedName(host: host, port: port)
             var descriptors = passed.filter { $0.name == name }.map(\.descriptor)
             // SO_REUSEPORT alone would silently share the port with another server.
-            if descriptors.isEmpty { close(try Listener.tcp(host: host, port: port, reusePort: false)) }
+            if descriptors.isEmpty { try Listener.requireFree(host: host, port: port) }
             for descriptor in descriptors where Listener.adopt(descriptor, backlog: backlog) != port {
                 throw Failure(
                     description:
