@@ -220,6 +220,7 @@ def test_more_work_is_a_regression_and_its_functions_are_named(tmp_path):
     assert found["messages"]["old"] > 0 and found["turns"]["old"] > 0
 
 
+@pytest.mark.long
 @pytest.mark.timeout(900)
 def test_counts_repeat_also_on_epoll(tmp_path):
     counter = Counter(with_directive(tmp_path, "io-backend", "epoll"), stepped.build_library(tmp_path))

@@ -18,12 +18,13 @@ def search(folder, cores, *macros):
     return subprocess.run(["./pan", "-w22"], cwd=folder, capture_output=True, text=True, check=False).stdout
 
 
-@pytest.mark.parametrize("cores", [2, 3])
+@pytest.mark.parametrize("cores", [2, pytest.param(3, marks=pytest.mark.long)])
 def test_all_cores_keep_one_order(tmp_path, cores):
     report = search(tmp_path, cores)
     assert "errors: 0" in report and "not completed" not in report and "too small" not in report, report
 
 
-@pytest.mark.parametrize(("fault", "cores"), [("PASS_OVER_SEALED", 2), ("LOOK_ONCE", 2), ("DRAW_BEFORE_SEAL", 2), ("CLOCK_PER_CORE", 3)])
+@pytest.mark.parametrize(("fault", "cores"), [
+    ("PASS_OVER_SEALED", 2), ("LOOK_ONCE", 2), ("DRAW_BEFORE_SEAL", 2), pytest.param("CLOCK_PER_CORE", 3, marks=pytest.mark.long)])
 def test_each_part_is_needed(tmp_path, fault, cores):
     assert "assertion violated" in search(tmp_path, cores, f"-D{fault}")

@@ -242,6 +242,7 @@ def test_core_ports_are_turned_on_and_off_in_a_running_cluster(site: Site) -> No
     restart_all(0, proxy, forwarded)
 
 
+@pytest.mark.long
 def test_the_peer_name_is_in_the_configuration_only_if_it_is_set(site: Site) -> None:
     site.render()
     assert "tls-expected-peer-name" not in site.text("a")
@@ -293,7 +294,8 @@ def test_a_cluster_without_tls_has_a_default_user_with_a_password(site: Site) ->
             for users in (others, state["users"])] == [["default"], []]
 
 
-@pytest.mark.parametrize(("has_tls", "rules"), [(True, DEFAULTS["coronet_default_user_rules"]), (False, "~* +@read +@write")])
+@pytest.mark.parametrize(("has_tls", "rules"), [
+    (True, DEFAULTS["coronet_default_user_rules"]), pytest.param(False, "~* +@read +@write", marks=pytest.mark.long)])
 def test_memcached_clients_need_no_login(site: Site, has_tls: bool, rules: str) -> None:
     port = free_port()
     site.start(coronet_tls=has_tls, coronet_default_user="nopass", coronet_default_user_rules=rules, coronet_memcached_port=port,
@@ -310,7 +312,7 @@ def test_memcached_clients_need_no_login(site: Site, has_tls: bool, rules: str) 
             assert "NOPERM" in exchange(client, "flush_all")[0]
 
 
-@pytest.mark.parametrize("password", ["from-requirepass", ""])
+@pytest.mark.parametrize("password", ["from-requirepass", pytest.param("", marks=pytest.mark.long)])
 def test_hosts_join_a_redis_cluster_and_take_over(site: Site, password: str) -> None:
     def untouched() -> list[Any]:
         return [(node.run("INFO", "server").split(b"run_id:")[1][:40], node.run("CONFIG", "GET", "*"), node.run("ACL", "LIST"),

@@ -91,6 +91,7 @@ def test_members_are_asked_over_tls_and_a_seed_that_is_down_stops_the_run(start:
     assert (result.returncode, result.stdout) == (1, "") and "Connection refused" in result.stderr
 
 
+@pytest.mark.long
 def test_hosts_join_a_store_only_with_its_settings_and_keep_them(site: Site) -> None:  # noqa: F811
     check = [role("secrets"), role("durability")]
     with Cluster() as redis:
