@@ -161,6 +161,30 @@ def test_a_full_passive_region_takes_no_part_of_a_transaction_and_gets_room_by_d
     assert ask(west, "MGET", "{a}n", "{b}n") == [b"1", b"-1"] and ask(west, "DBSIZE") == 2
 
 
+@pytest.mark.parametrize("transaction", [
+    [("LMOVE", "list", "other", "LEFT", "RIGHT")],
+    [("RENAME", "list", "other")],
+    [("DEL", "list"), ("RPUSH", "other", "x")],
+], ids=lambda commands: commands[0][0])
+def test_a_full_passive_region_takes_no_deletion_out_of_a_transaction(pair, transaction):
+    east, west, _ = pair(PASSIVE)
+    ask(east, "RPUSH", "list", "x")
+    ask(east, "MSET", "first", 1, "second", 1)
+    drain(east)
+    ask(west, "CONFIG", "SET", "maxmemory", 1)
+    ask(east, "MSET", "{a}n", 1, "{b}n", -1)
+    wait_for_state(east, "down")
+    with east.connect() as connection:
+        connection.pipeline([("MULTI",), *transaction, ("EXEC",)])
+    for key in "first", "second":
+        ask(east, "DEL", key)
+        wait_for(lambda key=key: not ask(west, "EXISTS", key), "a deletion does not go ahead")
+    assert [ask(west, "LLEN", key) for key in ("list", "other")] == [1, 0]
+    ask(west, "CONFIG", "SET", "maxmemory", 0)
+    drain(east)
+    assert [ask(west, "LLEN", key) for key in ("list", "other")] == [0, 1]
+
+
 @pytest.mark.parametrize("limit", [
     {"client_query_buffer_limit": "1mb"}, {"maxmemory_clients": "2mb"}, {"key_group": "g g: max 1mb"},
 ], ids=str)

@@ -77,26 +77,14 @@ extension RegionTarget {
             case .invalidation(let invalidation, let database): channel.send(invalidation, in: database)
             }
         }
-        // A full peer refuses the whole transaction, and may need its deletions to get room.
-        if lacksRoom { Self.lastingDeletions(among: changes, bytes).forEach(send) }
+        // A full peer refuses the whole transaction, and may need deletions to get room.
+        if lacksRoom { deletions.send(on: channel, bySlot: isCluster) }
         let parts =
             isCluster
             ? Dictionary(grouping: changes, by: \.key?.slot).sorted { $0.key ?? 0 < $1.key ?? 0 }.map(\.value)
             : [changes]
         for part in parts {
             if part.count == 1 { send(part[0]) } else { channel.transaction { part.forEach(send) } }
-        }
-    }
-
-    /// The DELs that are their keys' last changes.
-    private static func lastingDeletions(among changes: [LinkTransaction.Change], _ bytes: [UInt8])
-        -> [LinkTransaction.Change]
-    {
-        var seen: Set<RegionKey> = []
-        return changes.reversed().filter {
-            guard case .write(let key, _, let kind, let range) = $0 else { return false }
-            if case .rename(let name) = kind { seen.insert(name) }
-            return seen.insert(key).inserted && bytes[range].starts(with: "*2\r\n$3\r\nDEL\r\n".utf8)
         }
     }
 

@@ -23,6 +23,8 @@ final class RegionChannel {
         case setup, nodeID, hello, slots, databases, scan
         /// A DEL whose outcome does not matter.
         case cleanup
+        /// The last DEL of an entry of `RecentDeletions`.
+        case deletion(id: Int)
         case invalidation
         case write(RegionKey, bytes: Int, since: Int64, WriteKind)
         /// MULTI, or a command behind it.
@@ -93,13 +95,13 @@ final class RegionChannel {
         send(["SELECT", "\(number)"], as: .setup)
     }
 
-    func delete(_ key: RegionKey) {
-        select(key.database)
-        let name = key.name
-        output.array(2)
+    /// The keys are of one database.
+    func delete(_ keys: [RegionKey], as request: Request) {
+        select(keys[0].database)
+        output.array(1 + keys.count)
         output.bulk("DEL" as StaticString)
-        output.bulk(name.span.raw)
-        requests.append(.cleanup)
+        for name in keys.map(\.name) { output.bulk(name.span.raw) }
+        requests.append(request)
     }
 
     func write(

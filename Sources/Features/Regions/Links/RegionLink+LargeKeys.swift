@@ -38,7 +38,9 @@ extension RegionLink {
             // A piece must not overtake an earlier write to its key.
             guard let channel = target.open, target.transaction.changes.isEmpty else { continue }
             if let current = target.large.current, current.sender.state != .active { target.cancelTransfer() }
-            for key in target.large.obsolete where target.slots.contains(key.slot) { channel.delete(key) }
+            for key in target.large.obsolete where target.slots.contains(key.slot) {
+                channel.delete([key], as: .cleanup)
+            }
             target.large.obsolete = []
             if target.hasRoom { sendPieces(to: target, on: channel, journalPosition: journalPosition) }
             if target.retryAt <= context.now, let sender = target.startTransfer() { started.append(sender) }
@@ -69,7 +71,7 @@ extension RegionLink {
         target.large.discard(partialKey, in: key.database)
         // The old value is served until the new one is complete, unless there is no room for both.
         if failure.hasPrefix("OOM "), let channel = target.open, target.large.current?.key != key {
-            channel.delete(key)
+            channel.delete([key], as: .cleanup)
         }
     }
 }

@@ -13,16 +13,19 @@ extension RegionLink {
         if arguments.count == 1, arguments[0].spells("multi") || arguments[0].spells("exec") {
             isInTransaction = arguments[0].spells("multi")
         } else if targets.isEmpty {
-            (lastSet, lastDeleted) = (nil, nil)
+            (lastSet, lastDeleted, onlyDeleted) = (nil, nil, nil)
         } else {
             let wasInTransaction = isInTransaction
             pass(record: arguments, in: database)
             isInTransaction = wasInTransaction
         }
-        if !isInTransaction { for target in targets { target.sendTransaction(now: context.now) } }
+        guard !isInTransaction else { return }
+        noteDeletions()
+        for target in targets { target.sendTransaction(now: context.now) }
     }
 
     private func pass(record arguments: Arguments, in database: Int) {
+        var deleted = onlyDeleted.take()
         if arguments[0].spells(Self.exportRecord) { return exported(arguments, in: database) }
         if arguments[0].spells(KeySender.markerRecord) {
             for target in targets { target.large.current?.sender.noteMarker(arguments) }
@@ -55,8 +58,11 @@ extension RegionLink {
                     $0.bulk(arguments[index])
                     if command == .mset { $0.bulk(arguments[index + 1]) }
                 }
-                if command != .mset { lastDeleted = key(index) }
+                guard command != .mset else { continue }
+                lastDeleted = key(index)
+                deleted?.append(key(index))
             }
+            if command != .mset { onlyDeleted = deleted }
         case .move, .copy:
             // The only number after the keys names the other database.
             let written = command == .move ? 1 : 2
@@ -120,6 +126,7 @@ extension RegionLink {
             markStale(key)
             return markStale(name)
         }
+        target.deletions.noteWrite(to: name)
         target.write(
             key, since: target.markFresh(name) ?? context.now, as: .rename(to: name), isInTransaction: true,
             on: channel, now: context.now
@@ -175,6 +182,7 @@ extension RegionLink {
         guard !targets.isEmpty, let target = targetOfSlot[key.slot], !Shard.isPartial(name.span.raw) else {
             return
         }
+        target.deletions.noteWrite(to: key)
         if target.large.current?.key == key { target.cancelTransfer() }
         target.markStale(key, since: context.now, now: context.now)
         if isInTransaction { target.awaitValue(of: key) }
@@ -190,6 +198,7 @@ extension RegionLink {
         guard target.hasRoom, let channel = target.open,
             isWhole || (target.stale[key] == nil && !target.unsynced.contains(slot))
         else { return markStale(key) }
+        target.deletions.noteWrite(to: key)
         target.write(
             key, since: target.markFresh(key) ?? context.now, as: kind, isInTransaction: isInTransaction,
             on: channel, now: context.now, command)

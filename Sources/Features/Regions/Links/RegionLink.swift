@@ -71,6 +71,8 @@ final class RegionLink {
     var lastDeleted: RegionKey?
     /// The journal is being read between MULTI and EXEC, or in a command that writes several keys.
     var isInTransaction = false
+    /// The keys that this transaction has deleted; nil once it has done anything else.
+    var onlyDeleted: [RegionKey]? = []
     /// When the journal was last read to its end.
     var journalReadAt: Int64 = 0
     private(set) var peerKeepsKeys = false
@@ -164,6 +166,9 @@ final class RegionLink {
             return acknowledged(key, since: since, kind, reply, by: target)
         }
         if case .cleanup = request { return }
+        if case .deletion(let id) = request, let target = target(of: channel) {
+            return reply.failure == nil ? target.deletions.remove(id) : ()
+        }
         if case .queued = request, let target = target(of: channel) {
             return queued(failure: reply.failure, by: target, on: channel)
         }
@@ -176,7 +181,7 @@ final class RegionLink {
         }
         if let failure = reply.failure { return refused(channel, request, failure) }
         switch request {
-        case .setup, .nodeID, .write, .cleanup, .invalidation, .queued, .commit: break
+        case .setup, .nodeID, .write, .cleanup, .deletion, .invalidation, .queued, .commit: break
         case .hello:
             guard let welcome = RegionWelcome(reply) else {
                 return failed(channel, reason: "malformed greeting")

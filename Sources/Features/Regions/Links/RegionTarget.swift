@@ -34,7 +34,7 @@ final class RegionTarget {
     static let windowBytes = 16 << 20
     /// Names of stale keys, with their bookkeeping.
     static let staleBytesMax = 32 << 20
-    private static let bytesPerStaleKey = 96
+    static let bytesPerStaleKey = 96
     private static let keysPerExport = 1024
 
     enum Sync: Equatable {
@@ -66,6 +66,7 @@ final class RegionTarget {
     var transaction = LinkTransaction()
     /// It has refused a transaction for lack of memory, and taken none since.
     var lacksRoom = false
+    var deletions = RecentDeletions()
     /// The time of day before which it had acknowledged all writes.
     private(set) var sentBefore: Int64 = 0
     /// An earlier heartbeat, whose time of day becomes `sentBefore`. The lag cannot be taken off a clock that may have been set since.
@@ -132,6 +133,7 @@ final class RegionTarget {
     func setSlots(_ new: SlotSet, now: Int64) {
         let gained = new.subtracting(slots)
         if !slots.subtracting(new).isEmpty {
+            deletions = RecentDeletions()
             for key in stale.keys where !new.contains(key.slot) { markFresh(key) }
         }
         slots = new
@@ -150,12 +152,14 @@ final class RegionTarget {
         unsynced = unsynced.union(more)
         (sync, strays, sentBefore, transaction.awaited) = (.sending([]), [], 0, [])
         exporting?.scans = false
+        deletions = RecentDeletions()
         if unsynced == slots { missingDatabase = nil }
         ignoresListing = true
         cancelTransfer()
     }
 
     func noteHeartbeat(lagMillis: Int64, now: Int64, clockMillis: Int64) {
+        if !isSyncing { deletions.removeAll(before: now - lagMillis) }
         if let heartbeat {
             guard !isSyncing, now - lagMillis > heartbeat.at else { return }
             sentBefore = heartbeat.clockMillis

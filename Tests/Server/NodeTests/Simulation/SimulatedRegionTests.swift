@@ -163,7 +163,8 @@ import Wire
     }
 
     /// Transactions keep the sum of some numbers and lists at 0, whether they change their keys, create them or empty them.
-    @Test(arguments: TestTier.seeds(10)) func passiveRegionsShowWholeTransactions(seed: UInt64) throws {
+    @Test(arguments: Set(TestTier.seeds(10) + [9]).sorted())
+    func passiveRegionsShowWholeTransactions(seed: UInt64) throws {
         let network = try regions(seed: seed) { ["region-mode": $0 == 0 ? "active" : "passive"] }
         try settle(network)
         try fillNearly(network)
