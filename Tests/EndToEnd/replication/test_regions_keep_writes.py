@@ -148,17 +148,48 @@ def test_a_transaction_may_select_invalidate_and_hold_a_large_value(pair):
         assert client.ask("SELECT", 3) == b"OK" and client.ask("MGET", "renamed", "later") == [large, b"1"]
 
 
-def test_a_full_passive_region_takes_no_part_of_a_transaction_and_gets_room_by_deletions(pair):
-    east, west, _ = pair(PASSIVE)
+@pytest.mark.parametrize("then", [(), ("DEL", "filler0", "spare"), ("SET", "filler0", 1), ("COPY", "{a}n", "filler0")], ids=str)
+def test_a_full_passive_region_takes_no_part_of_a_transaction_and_gets_room_by_deletions(pair, then):
+    east, west, network = pair(PASSIVE)
+    ask(east, "SET", "spare", 1)
     ask(east, "MSET", "{a}n", 0, "{b}n", 0, *(word for number in range(200) for word in (f"filler{number}", "x" * 20_000)))
     drain(east)
     ask(west, "CONFIG", "SET", "maxmemory", 2_000_000)
     ask(east, "MSET", "{a}n", 1, "{b}n", -1)
     wait_for_state(east, "down")
     assert "OOM" in link(east)["reason"] and ask(west, "MGET", "{a}n", "{b}n") == [b"0", b"0"]
+    network.cut()
     ask(east, "DEL", *(f"filler{number}" for number in range(200)))
+    if then:
+        ask(east, *then)
+    network.heal()
     drain(east)
-    assert ask(west, "MGET", "{a}n", "{b}n") == [b"1", b"-1"] and ask(west, "DBSIZE") == 2
+    assert ask(west, "MGET", "{a}n", "{b}n") == [b"1", b"-1"] and ask(west, "DBSIZE") == ask(east, "DBSIZE")
+    assert ask(west, "GET", "filler0") == ask(east, "GET", "filler0")
+
+
+def test_deletions_go_ahead_once_however_many_transactions_follow(pair):
+    east, west, network = pair(PASSIVE)
+    keys = [f"filler{number}" for number in range(5000)]
+    ask(east, "MSET", *(word for key in keys for word in (key, "x" * 1000)))
+    drain(east)
+    ask(west, "CONFIG", "SET", "maxmemory", 2_500_000)
+    ask(east, "MSET", "{a}n", 1, "{b}n", -1)
+    wait_for_state(east, "down")
+    network.cut()
+    with east.connect() as connection:
+        connection.pipeline([("DEL", key) for key in keys])
+        before = east.rss()
+        network.heal(budget=20_000)
+        wait_for(lambda: ask(west, "DBSIZE") < len(keys), "no deletion goes ahead")
+        for _ in range(2000):
+            connection.ask("MSET", "{a}n", 2, "{b}n", -2)
+    wait_for(lambda: east.info("regions")["region_unread_bytes"] == "0")
+    assert east.rss() - before < 50 << 20
+    network.cut()
+    network.heal()
+    drain(east)
+    assert ask(west, "DBSIZE") == 2
 
 
 @pytest.mark.parametrize("transaction", [

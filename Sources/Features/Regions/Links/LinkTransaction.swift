@@ -40,6 +40,7 @@ extension RegionTarget {
         on channel: RegionChannel, now: Int64, _ command: (inout ReplyWriter) -> Void
     ) {
         guard admits(key) else { return }
+        deletions.sendDue(on: channel, bySlot: isCluster)
         // A transaction cannot hold a piece.
         if case .piece = kind {
             sendCollected()

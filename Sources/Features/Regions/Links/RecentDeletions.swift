@@ -2,8 +2,8 @@ import Keyspace
 
 /// Deletions that may go to a full peer ahead of the writes before them, to give it room.
 ///
-/// Readers must still see each transaction whole. So an entry is a transaction that does nothing but delete, and it lasts only
-/// until one of its keys is written again. Sending it twice does no harm.
+/// Readers must still see each transaction whole. So an entry is a transaction that does nothing but delete. While its keys stay
+/// deleted, sending it again does no harm. Once one of them is written, it can only go ahead of that write.
 struct RecentDeletions {
     private struct Entry {
         let keys: [RegionKey]
@@ -12,21 +12,31 @@ struct RecentDeletions {
 
     private var entries: [Int: Entry] = [:]
     private var idOfKey: [RegionKey: Int] = [:]
-    private var lastID = 0
+    /// The keys of entries that must be sent before the next write.
+    private var due: [[RegionKey]] = []
+    private var nextID = 0
     private var byteCount = 0
 
+    var hasEntries: Bool { !entries.isEmpty }
+
     /// Beyond the limit of stale keys it is left out, and waits for its turn.
-    mutating func add(_ keys: [RegionKey], now: Int64) {
+    mutating func add(_ deleted: ArraySlice<RegionKey>, now: Int64) {
+        let keys = deleted.filter { idOfKey[$0] == nil }
         let size = Self.byteCount(of: keys)
-        guard byteCount + size <= RegionTarget.staleBytesMax else { return }
-        lastID += 1
-        entries[lastID] = Entry(keys: keys, time: now)
-        for key in keys { idOfKey[key] = lastID }
+        guard !keys.isEmpty, byteCount + size <= RegionTarget.staleBytesMax else { return }
+        entries[nextID] = Entry(keys: keys, time: now)
+        for key in keys { idOfKey[key] = nextID }
+        nextID += 1
         byteCount += size
     }
 
-    mutating func noteWrite(to key: RegionKey) {
-        if !idOfKey.isEmpty, let id = idOfKey[key] { remove(id) }
+    mutating func noteWrite(to key: RegionKey, isHeldUp: Bool) {
+        guard let id = idOfKey[key], let keys = entries[id]?.keys else { return }
+        remove(id)
+        // A single DEL may be the one that the journal puts before a write that creates its key.
+        guard keys.count > 1, isHeldUp else { return }
+        due.append(keys)
+        byteCount += Self.byteCount(of: keys)
     }
 
     mutating func remove(_ id: Int) {
@@ -39,14 +49,31 @@ struct RecentDeletions {
         for id in entries.filter({ $0.value.time < time }).keys { remove(id) }
     }
 
-    /// One DEL for each entry; to a cluster, one for each of its slots.
+    mutating func removeAll() { (entries, idOfKey, due, byteCount) = ([:], [:], [], 0) }
+
+    /// Sends the entries that this connection has not had.
     func send(on channel: RegionChannel, bySlot: Bool) {
-        for (id, entry) in entries.sorted(by: { $0.key < $1.key }) {
-            let parts = Dictionary(grouping: entry.keys) { bySlot ? $0.slot : 0 }.sorted { $0.key < $1.key }
-            for (slot, keys) in parts {
-                channel.delete(keys, as: slot == parts.last?.key ? .deletion(id: id) : .cleanup)
+        let first = exchange(&channel.nextDeletionID, with: nextID)
+        for id in first.map({ Array($0..<nextID) }) ?? entries.keys.sorted() {
+            if let entry = entries[id] {
+                Self.send(entry.keys, as: .deletion(id: id), on: channel, bySlot: bySlot)
             }
         }
+    }
+
+    mutating func sendDue(on channel: RegionChannel, bySlot: Bool) {
+        while let keys = due.popLast() {
+            Self.send(keys, as: .cleanup, on: channel, bySlot: bySlot)
+            byteCount -= Self.byteCount(of: keys)
+        }
+    }
+
+    /// One DEL; to a cluster, one for each slot.
+    private static func send(
+        _ keys: [RegionKey], as request: RegionChannel.Request, on channel: RegionChannel, bySlot: Bool
+    ) {
+        let parts = Dictionary(grouping: keys) { bySlot ? $0.slot : 0 }.sorted { $0.key < $1.key }
+        for (slot, keys) in parts { channel.delete(keys, as: slot == parts.last?.key ? request : .cleanup) }
     }
 
     private static func byteCount(of keys: [RegionKey]) -> Int {
@@ -55,6 +82,13 @@ struct RecentDeletions {
 }
 
 extension RegionLink {
+    /// The journal has a write other than a deletion.
+    func noteWrite(to key: RegionKey) {
+        guard let target = targetOfSlot[key.slot] else { return }
+        let isHeldUp = target.lacksRoom || target.open == nil || !target.transaction.awaited.isEmpty
+        target.deletions.noteWrite(to: key, isHeldUp: isHeldUp)
+    }
+
     /// A transaction of the journal has ended, or a command outside one.
     func noteDeletions() {
         guard let keys = exchange(&onlyDeleted, with: []), let database = keys.first?.database,
@@ -66,7 +100,7 @@ extension RegionLink {
                 return targetOfSlot[$0.slot] === target && !Shard.isPartial(name.span.raw)
             }
             for start in stride(from: 0, to: own.count, by: LinkTransaction.countMax) {
-                target.deletions.add(Array(own[start...].prefix(LinkTransaction.countMax)), now: context.now)
+                target.deletions.add(own[start...].prefix(LinkTransaction.countMax), now: context.now)
             }
         }
     }

@@ -61,6 +61,8 @@ final class RegionChannel {
     private var answered = 0
     /// The first error among the replies to a transaction's commands.
     var queuingFailure: String?
+    /// Where `RecentDeletions` goes on; nil until it has sent any on this connection.
+    var nextDeletionID: Int?
 
     init(to address: NodeAddress, login: [String], now: Int64) {
         self.address = address

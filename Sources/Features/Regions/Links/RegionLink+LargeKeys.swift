@@ -42,6 +42,7 @@ extension RegionLink {
                 channel.delete([key], as: .cleanup)
             }
             target.large.obsolete = []
+            target.deletions.sendDue(on: channel, bySlot: target.isCluster)
             if target.hasRoom { sendPieces(to: target, on: channel, journalPosition: journalPosition) }
             if target.retryAt <= context.now, let sender = target.startTransfer() { started.append(sender) }
             if target.large.keys.isEmpty, channel.pieceCount == 0 { target.large.endsSync = false }

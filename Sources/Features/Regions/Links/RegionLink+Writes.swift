@@ -42,6 +42,9 @@ extension RegionLink {
         {
             isInTransaction = true
         }
+        if command != .del, command != .unlink, targets.contains(where: { $0.deletions.hasEntries }) {
+            for index in keys { noteWrite(to: key(index)) }
+        }
         switch command {
         case .flushall, .flushdb, .swapdb:
             lastDeleted = nil
@@ -68,7 +71,9 @@ extension RegionLink {
             let written = command == .move ? 1 : 2
             markStale(key(written))
             for index in written + 1..<arguments.count {
-                if let number = Decimal.parse(arguments[index]) { markStale(key(written, in: Int(number))) }
+                guard let number = Decimal.parse(arguments[index]) else { continue }
+                noteWrite(to: key(written, in: Int(number)))
+                markStale(key(written, in: Int(number)))
             }
         case .rename, .renamenx: rename(key(1), to: key(2))
         case _ where keys.count == 1: pass(command, arguments, keyIndex: keys[0], key: key(keys[0]))
@@ -126,7 +131,6 @@ extension RegionLink {
             markStale(key)
             return markStale(name)
         }
-        target.deletions.noteWrite(to: name)
         target.write(
             key, since: target.markFresh(name) ?? context.now, as: .rename(to: name), isInTransaction: true,
             on: channel, now: context.now
@@ -182,7 +186,6 @@ extension RegionLink {
         guard !targets.isEmpty, let target = targetOfSlot[key.slot], !Shard.isPartial(name.span.raw) else {
             return
         }
-        target.deletions.noteWrite(to: key)
         if target.large.current?.key == key { target.cancelTransfer() }
         target.markStale(key, since: context.now, now: context.now)
         if isInTransaction { target.awaitValue(of: key) }
@@ -198,7 +201,6 @@ extension RegionLink {
         guard target.hasRoom, let channel = target.open,
             isWhole || (target.stale[key] == nil && !target.unsynced.contains(slot))
         else { return markStale(key) }
-        target.deletions.noteWrite(to: key)
         target.write(
             key, since: target.markFresh(key) ?? context.now, as: kind, isInTransaction: isInTransaction,
             on: channel, now: context.now, command)

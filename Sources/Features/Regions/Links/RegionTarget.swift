@@ -133,7 +133,7 @@ final class RegionTarget {
     func setSlots(_ new: SlotSet, now: Int64) {
         let gained = new.subtracting(slots)
         if !slots.subtracting(new).isEmpty {
-            deletions = RecentDeletions()
+            deletions.removeAll()
             for key in stale.keys where !new.contains(key.slot) { markFresh(key) }
         }
         slots = new
@@ -152,7 +152,7 @@ final class RegionTarget {
         unsynced = unsynced.union(more)
         (sync, strays, sentBefore, transaction.awaited) = (.sending([]), [], 0, [])
         exporting?.scans = false
-        deletions = RecentDeletions()
+        deletions.removeAll()
         if unsynced == slots { missingDatabase = nil }
         ignoresListing = true
         cancelTransfer()
