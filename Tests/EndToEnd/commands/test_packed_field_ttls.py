@@ -62,7 +62,8 @@ def test_their_fields_expire_as_those_of_a_large_hash_do(start, is_active):
             hours += HOUR
             for key in KEYS:
                 assert sorted(a.ask("HGETALL", key)) == sorted(b.ask("HGETALL", key))
-                assert sorted(a.ask("HSCAN", key, 0)[1]) == sorted(a.ask("HGETALL", key))
+                cursor, found = a.ask("HSCAN", key, 0, "COUNT", 1000)
+                assert cursor == b"0" and sorted(found) == sorted(a.ask("HGETALL", key))
     assert_copies(packed, replica)
 
 
