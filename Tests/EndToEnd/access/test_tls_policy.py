@@ -167,7 +167,7 @@ def test_a_server_that_renegotiates_is_refused_at_once(tmp_path: Path, kind: str
             stack.enter_context(TLSOnly(directives={"tls-replication": "yes", "replicaof": ["127.0.0.1", port]}))
         else:
             tool = stack.enter_context(admin_running("status", f"127.0.0.1:{port}", *identity().flags))
-        server.wait_for(r"\*\d\s+\$\d")
+        server.wait_for(r"\*\d+\s+\$\d")
         server.type("r")
         server.wait_for("<<< .*no_renegotiation")
         assert kind == "replica" or "timed out" not in tool.communicate(timeout=60)[0]
