@@ -11,6 +11,10 @@ extension ShardOwner {
     @inline(__always)
     var expectsJournal: Bool { effects.isOn || journaling.startsExpected > 0 }
 
+    /// Whether writes that leave now form `WaveBlock`s, which keep their records and their invalidations in order.
+    @inline(__always)
+    var writesFormBlocks: Bool { expectsJournal || shard.observation.tracking.hasClients }
+
     /// Whether replicas receive this core's writes from now on. Call it in the body of an all-shard step.
     package mutating func setJournalsForReplicas(_ isOn: Bool, _ base: inout CoreBase) {
         setJournals(isOn, for: .replicas, &base)

@@ -191,9 +191,7 @@ struct Outbox: ~Copyable {
 
     /// Before a write or a transaction is divided. In a block one full batch closes all, but a write's shares must get the same block, and
     /// a transaction adds to each of its shares until its last command.
-    mutating func makeRoomInBlock(forWave number: Int32, isWrite: Bool) {
-        guard isWrite || writeOrder.needsBlock else { return }
-        writeOrder.needsBlock = true
+    mutating func makeRoomInBlock(forWave number: Int32) {
         var isFull = false
         forEachWaveLane { outbox, lane in
             let wave = outbox.open[lane.index].body.wave

@@ -9,7 +9,7 @@ extension CoreState {
     /// Before the requests that a connection has for this turn.
     @inline(__always)
     mutating func beginOrder(of index: ConnectionIndex) {
-        if own.effects.isOn || own.shard.observation.isActive { separateIfStalled(index) }
+        if own.writesFormBlocks { separateIfStalled(index) }
         if clients.connections[index].order.isEmpty {
             clients.connections[index].chain = base.outbox.writeOrder.chain
         }
@@ -72,9 +72,7 @@ extension CoreState {
     @inline(__always)
     func writes(of index: ConnectionIndex) -> InFlight.Writes {
         let announces = announcesWrites
-        guard own.expectsJournal || own.shard.observation.tracking.hasClients || announces,
-            clients.keepsOneOrder(index, base)
-        else { return .nothing }
+        guard own.writesFormBlocks || announces, clients.keepsOneOrder(index, base) else { return .nothing }
         return !announces && base.sharesSteps
             && base.outbox.writeOrder.hasBlocks(clients.connections[index].chain)
             ? .blocks : .replies

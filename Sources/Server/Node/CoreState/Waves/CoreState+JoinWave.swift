@@ -138,8 +138,10 @@ extension CoreState {
         let wave = ordering.waves.open(isStep: isStep)
         // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { base.node.multiWrites.begin(on: base.id) }
-        if isWrite || isTransaction, isFenced, own.expectsJournal {
-            base.outbox.makeRoomInBlock(forWave: wave, isWrite: isWrite)
+        if isWrite || isTransaction, isFenced {
+            if isWrite, own.writesFormBlocks { base.outbox.writeOrder.needsBlock = true }
+            // An open block counts even if its reason has gone since, as when the last tracking client has left in this turn.
+            if base.outbox.writeOrder.needsBlock { base.outbox.makeRoomInBlock(forWave: wave) }
         }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
         if isFenced, base.tuning.ordersMultiShardCalls {
