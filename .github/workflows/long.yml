@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [sanitize, races, fuzz, timed, sizes, chaos, clusters, copies, fleet, hosts, long, versions, pauses, perf, budgets, package]
+        suite: [sanitize, races, fuzz, timed, medium, sizes, chaos, clusters, copies, fleet, hosts, long, versions, pauses, perf, budgets, package]
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:

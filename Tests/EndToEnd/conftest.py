@@ -27,9 +27,7 @@ def pytest_collection_modifyitems(items):
     """Without a server there is nothing to say: fail with the reason instead of a hundred stack traces."""
     if not os.path.exists(settings.CORONET):
         pytest.exit(f"{settings.CORONET} does not exist: build it or set CORONET", returncode=2)
-    # Under ThreadSanitizer only quick tests run, and each combination may have a race of its own.
-    if not settings.SANITIZED:
-        thin(items)
+    thin(items)
     for item in items:
         if settings.FULL or settings.PAUSES or item.get_closest_marker("long"):
             # Appended, so that a test's own time-out takes precedence.

@@ -58,3 +58,23 @@ def test_a_thinned_test_keeps_each_value_and_leaves_the_other_cases_to_the_long_
     assert collect("2cores-1-*", "not long") == {"2cores-1-kb", "2cores-1-mb", "1core-2-mb"}
     assert collect("2cores-1-*", "long") == {"1core-1-kb", "1core-1-mb", "2cores-2-mb"}
     assert "has no quick case that matches '3cores-*'" in collect("3cores-*", "not long")
+
+
+@pytest.mark.parametrize(("folder", "medium"), [
+    ("memory", {"fixture[1core]", "table[1-a]", "named[1core-b]", "named[2cores-b]"}),
+    ("commands", {"named[1core-b]", "named[2cores-b]"}),
+    ("tuning", {"fixture[1core]", "fixture[2cores]", "table[1-a]", "table[8-a]", "table[1-b]", "table[1-c]",
+                "named[1core-b]", "named[2cores-b]"}),
+])
+def test_which_cases_are_medium(tmp_path, folder, medium):
+    (tmp_path / folder).mkdir()
+    (tmp_path / folder / "test_small.py").write_text(
+        "import pytest\ndef test_fixture(node): pass\n"
+        "@pytest.mark.parametrize('cores, kind', [(1, 'a'), (8, 'a'), (1, 'b'), (1, 'c'), pytest.param(2, 'c', marks=pytest.mark.long)])\n"
+        "def test_table(cores, kind): pass\n"
+        "@pytest.mark.quick('*-a')\n@pytest.mark.parametrize('kind', 'ab')\ndef test_named(cores, kind): pass\n")
+    found = subprocess.check_output(
+        [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-p", "conftest", "-c", TESTS / "pytest.ini",
+         "--rootdir", tmp_path, "--confcutdir", tmp_path, tmp_path, "-q", "--collect-only", "-m", "medium"],
+        env={**os.environ, "PYTHONPATH": str(TESTS)}, cwd=tmp_path, text=True)
+    assert {line.partition("::test_")[2] for line in found.splitlines() if "::" in line} == medium

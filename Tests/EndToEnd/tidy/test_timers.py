@@ -1,4 +1,4 @@
-"""A test of the quick tier may sleep, delay a job or set a TTL of under 10 s only if `timers.txt` in its folder says why.
+"""A quick or medium test may sleep, delay a job or set a TTL of under 10 s only if `timers.txt` in its folder says why.
 
 Each line of that file is `FILE::FUNCTION KIND COUNT: REASON`, where KIND is `sleep`, `delay` or `ttl`.
 Most tests need none: they wait for a condition, hold a job (support/points.py) or send DEBUG ADVANCE-CLOCK."""

@@ -35,6 +35,7 @@ def test_modes_differ_and_groups_narrow(machine):
 # Applying and reverting
 
 
+@pytest.mark.quick
 def test_apply_then_revert_leaves_the_machine_byte_for_byte(machine):
     before = machine.tree(without=[LOG])
     applied = machine.run("apply")

@@ -130,6 +130,7 @@ def test_nothing_is_set_without_a_nic(tmp_path):
 
 
 @pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="directives of ours")
+@pytest.mark.quick
 def test_a_node_takes_the_lines(tmp_path):
     machine = with_kernel(FakeMachine(tmp_path / "machine", nodes=SMT))
     (tmp_path / "coronet.conf").write_text(machine.run("config", "--mode", "polling"))

@@ -222,6 +222,7 @@ def test_it_changes_nothing(tmp_path):
 
 
 @pytest.mark.skipif(settings.is_redis(settings.CORONET), reason="a directive of ours")
+@pytest.mark.quick
 def test_the_line_is_one_that_a_node_takes(tmp_path):
     machine = FakeMachine(tmp_path / "machine", nodes=[cores(0, 10), cores(10, 10)]).card(queues=4, node=1)
     (tmp_path / "redis.conf").write_text(machine.run("--line", program=CPU_LAYOUT))

@@ -144,5 +144,6 @@ def test_the_placement_reaches_create_and_never_reshuffles_a_growing_cluster(pla
     assert option(find(tasks, "Rebalance the slots")["ansible.builtin.command"]["argv"]) is None
 
 
+@pytest.mark.quick
 def test_the_reference_lists_every_variable():
     assert [name for name in DEFAULTS if f"| `{name}` |" not in (PLAYBOOKS / "README.md").read_text()] == []

@@ -87,6 +87,7 @@ def test_members_are_recognised_whatever_the_settings(new_host, name):
     assert ("manifest" if wanted["appendonly"] == "yes" else "dbfilename") in stopped["current"]["existing"]
 
 
+@pytest.mark.quick
 def test_the_survey_has_the_defaults_of_the_node(start):
     set_by_tests = {"port": "6379", "cpus": "", "save": "3600 1 300 100 60 10000"}
     with start().connect() as connection:

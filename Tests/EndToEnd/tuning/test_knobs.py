@@ -9,6 +9,7 @@ from support.fake_machine import TUNE, knobs
 from support.settings import ROOT
 
 
+@pytest.mark.quick
 def test_every_knob_has_its_row_in_the_readme():
     tables = subprocess.run([sys.executable, str(TUNE), "explain", "--markdown"], capture_output=True, text=True, check=True).stdout
     readme = (ROOT / "tuning/README.md").read_text()
