@@ -154,6 +154,7 @@ def test_each_form_of_the_report_has_the_regression_and_the_reason():
     assert json.loads(report.as_json())["findings"][0]["grown"] == {"added": 50}
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("arguments", "complaint"), [
     ([PROGRAM], "give two"), ([PROGRAM, "no-such-thing"], "neither a program nor a commit"), ([PROGRAM, __file__], "not executable"),
     (["--only", "get,gte", PROGRAM, PROGRAM], "matches gte"), (["--no-counts", "--only", "hash", PROGRAM, PROGRAM], "no timed case"),
@@ -206,6 +207,7 @@ def with_directive(folder, name, value):
     return folder / "changed"
 
 
+@pytest.mark.medium
 @pytest.mark.timeout(900)
 def test_more_work_is_a_regression_and_its_functions_are_named(tmp_path):
     slower = with_directive(tmp_path, "notify-keyspace-events", "KEA")
@@ -229,6 +231,7 @@ def test_counts_repeat_also_on_epoll(tmp_path):
     assert second == pytest.approx(first, rel=0.01, abs=findings.NEGLIGIBLE)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("setup", [name for name, setup in loads.SETUPS.items() if setup.timed])
 def test_a_pair_is_timed(setup):
     names = loads.SETUPS[setup].timed[-1:]

@@ -131,6 +131,7 @@ def test_a_cell_above_the_threshold_never_passes(factor, verdict, status, monkey
     assert comparison.status(lines) == status
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("factor, flags, status", [(1, ["--check-targets"], 0), (8, ["--check-targets"], 1), (8, [], 0)])
 def test_a_slow_cell_fails_the_run_on_request(factor, flags, status, tmp_path):
     results.write(report.result(cells({("LOAD3", 100): factor}), {}, 1), tmp_path / "result.json")
@@ -139,6 +140,7 @@ def test_a_slow_cell_fails_the_run_on_request(factor, flags, status, tmp_path):
     assert (done.returncode, done.stderr) == (status, "")
 
 
+@pytest.mark.medium
 def test_a_saved_result_is_published(tmp_path):
     result = report.result(cells(), {}, 1)
     result.programs = {"redis": {"version": "8"}, "valkey": {"version": "9"}}

@@ -9,6 +9,8 @@ from types import SimpleNamespace
 import pytest
 from harness import command, comparison, results
 
+pytestmark = pytest.mark.medium
+
 COMPARE = Path(__file__).resolve().parents[1] / "compare"
 
 

@@ -14,6 +14,7 @@ from harness.load import Generator, LoadFailed
 from support import settings
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-s3fifo"])
 def test_most_writes_evict_while_most_reads_hit(policy):
     generator = Generator(settings.CORONET, (0,))

@@ -8,6 +8,8 @@ from harness import scenario, servers, targets
 from harness.session import Run
 from support import settings
 
+pytestmark = pytest.mark.medium
+
 
 @pytest.mark.parametrize("name", ["generators-plain", "generators-tls"])
 def test_each_generator_gives_a_figure(name):

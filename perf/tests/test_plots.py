@@ -37,6 +37,7 @@ def drawn(result, tmp_path_factory):
     return folder / "out"
 
 
+@pytest.mark.medium
 def test_every_chart_is_there_as_svg_and_png(drawn):
     for name in ("latency", "throughput", "cpu", "percentiles"):
         assert (drawn / f"{name}.png").read_bytes().startswith(PNG_SIGNATURE)

@@ -13,6 +13,8 @@ from support import settings
 from support.network import Network
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.medium
+
 FAR = "198.51.100.2"
 
 

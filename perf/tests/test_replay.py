@@ -10,6 +10,8 @@ from support import peers, settings
 from support.replay import ask, record
 from support.server import Server
 
+pytestmark = pytest.mark.medium
+
 PERF = Path(__file__).resolve().parents[1]
 
 

@@ -9,6 +9,8 @@ from harness import scenario
 from harness.kinds import scaling
 from support import settings
 
+pytestmark = pytest.mark.medium
+
 SCENARIO = scenario.read(scenario.DIRECTORY / "headline-scaling.toml")
 
 

@@ -50,6 +50,7 @@ def test_a_large_request_ends_the_connection(server, is_memcached, request_, rep
         assert client.read_to_close().endswith(reply)
 
 
+@pytest.mark.quick("*-long line", "*-many keys", "*-shared")
 @pytest.mark.parametrize(("is_memcached", "request_"), [
     (True, b"get" + b" k" * 500_000 + b"\r\n"), (True, b"\n" * 1_000_000), (True, (b"get" + b" k" * 16_000 + b"\r\n") * 30 + b"quit\r\n"),
     (False, b"HELLO 2 SHARED\r\n" + b"HELLO\r\n" * 140_000),
@@ -81,6 +82,7 @@ def test_a_refused_request_changes_nothing(server, refused):
         assert [client.line(line) for line in ("AUTH secret", "CLIENT GETNAME", "GET nothing")] == [b"+OK\r\n", b"$-1\r\n", b"$-1\r\n"]
 
 
+@pytest.mark.quick("*-0")
 @pytest.mark.parametrize("seed", range(5))
 def test_memcached_requests_around_a_login_however_they_are_cut(server, seed):
     chance, value = random.Random(seed), b"v" * 100_000

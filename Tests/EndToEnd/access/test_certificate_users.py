@@ -45,6 +45,7 @@ def outcomes(server, contexts, default_rules):
     return found
 
 
+@pytest.mark.quick("redis8-CN-password", "valkey9-URI-open")
 @pytest.mark.parametrize("default_rules", [["nopass"], [">secret"]], ids=["open", "password"])
 @pytest.mark.parametrize("peer, field", [(peers.redis8, "CN"), (peers.redis8, "off"), (peers.valkey9, "CN"), (peers.valkey9, "URI")])
 def test_a_certificate_logs_in_as_on_the_peer(start, contexts, peer, field, default_rules):

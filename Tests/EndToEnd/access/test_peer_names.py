@@ -72,6 +72,7 @@ def test_the_directive_is_off_by_default_and_takes_a_list_of_names() -> None:
         assert ask(node, "CONFIG", "SET", DIRECTIVE, "") == b"OK"
 
 
+@pytest.mark.medium
 def test_the_names_that_match(cluster: Cluster) -> None:
     [node] = join(cluster, TLSNode(member() | {DIRECTIVE: f"old.test {NAME}"}))
     expected = {
@@ -181,6 +182,7 @@ def test_a_slot_does_not_move_to_a_node_with_a_clients_certificate(pair: list[TL
     eventually(lambda: target.ask("GET", key) == b"value", "the slot did not move")
 
 
+@pytest.mark.medium
 def test_tags_are_not_passed_to_a_node_with_a_clients_certificate(pair: list[TLSNode]) -> None:
     first, second = pair
     with first.connect(timeout=60) as connection:
@@ -243,6 +245,7 @@ class ConfiguredNode(TLSNode):
         return [*line[:2], str(self.directory / "node.conf"), *line[2:]]
 
 
+@pytest.mark.medium
 def test_turning_it_on_in_a_running_cluster_fails_no_request(cluster: Cluster, tmp_path: Path) -> None:
     """The steps of docs/tls.md."""
     def install(own: Identity) -> None:

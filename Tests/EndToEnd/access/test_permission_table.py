@@ -237,6 +237,7 @@ def send(client, way, request, declared=()):
     return replies.removeprefix(b"*1\r\n") if queued == b"+QUEUED\r\n" else queued
 
 
+@pytest.mark.quick("node-anonymous", "node-reads", "node-other-db", "*-other-keys")
 @pytest.mark.parametrize(("way", "user"), [
     (way, user) for way in ("node", "script", "transaction", "cluster", "proxy") for user in (ANONYMOUS, *USERS)
     if user != IN_DB1 or way not in ("cluster", "proxy")])
@@ -321,6 +322,7 @@ def revoke_while_waiting(site, client, request, revocation):
     assert site.owner.ask("ACL", *revocation.split()) == b"OK"
 
 
+@pytest.mark.quick("node-keys", "proxy-commands")
 @pytest.mark.parametrize("lost", REVOCATIONS)
 @pytest.mark.parametrize("way", ["node", "proxy"])
 def test_revoked_while_waiting(site, lost):

@@ -71,6 +71,7 @@ def change(chance):
     return "ACL", "SETUSER", chance.choice(NAMES), *chance.sample(RULES, chance.randint(1, 4))
 
 
+@pytest.mark.quick("0", "1")
 @pytest.mark.parametrize("seed", range(settings.by_tier(16, 300)))
 def test_both_servers_read_it_alike(seed):
     chance = random.Random(seed)

@@ -350,6 +350,7 @@ def require_none(leaks: list[str]) -> None:
         pytest.fail("\n".join(leaks), pytrace=False)
 
 
+@pytest.mark.quick("cluster status", "proxy")
 @pytest.mark.parametrize("name", CLIENTS)
 def test_a_client_shows_neither_a_right_nor_a_wrong_secret(stage: Stage, name: str) -> None:
     leaks = []
@@ -361,6 +362,7 @@ def test_a_client_shows_neither_a_right_nor_a_wrong_secret(stage: Stage, name: s
     require_none(leaks)
 
 
+@pytest.mark.quick("cluster status", "proxy", "bench")
 @pytest.mark.parametrize("name", CLIENTS)
 def test_a_waiting_client_has_no_secret_in_the_process_list(stage: Stage, name: str) -> None:
     leaks = []
@@ -373,6 +375,7 @@ def test_a_waiting_client_has_no_secret_in_the_process_list(stage: Stage, name: 
     require_none(leaks)
 
 
+@pytest.mark.quick("node", "proxy")
 @pytest.mark.parametrize("name", SERVERS)
 def test_a_server_shows_no_secret(stage: Stage, name: str) -> None:
     leaks = []
@@ -388,6 +391,7 @@ def test_a_server_shows_no_secret(stage: Stage, name: str) -> None:
     require_none(leaks)
 
 
+@pytest.mark.quick("cluster status", "proxy")
 @pytest.mark.parametrize("name", MISTAKES)
 def test_a_refusal_does_not_repeat_the_secret(stage: Stage, name: str) -> None:
     leaks = []

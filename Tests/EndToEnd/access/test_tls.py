@@ -207,6 +207,7 @@ def test_a_flood_of_one_failure_hides_no_other():
         assert int(info["tls_certificate_expiry_time"]) == expiry
 
 
+@pytest.mark.medium
 @repeated_after_a_stall
 def test_clients_are_served_during_a_handshake_storm(secure):
     count = settings.by_tier(60, 2000)
@@ -230,6 +231,7 @@ def test_clients_are_served_during_a_handshake_storm(secure):
     run(settings.CORONET, "bench", "--port", secure.port, *identity().flags, *load)
 
 
+@pytest.mark.quick("auto")
 @repeated_after_a_stall
 def test_no_handshake_is_computed_for_a_client_that_has_left(secure):
     with frozen(secure):

@@ -114,6 +114,7 @@ def test_a_lax_policy_does_not_allow_versions_before_1_2(cluster: Cluster, tmp_p
             client.wait_for("<<< .*fatal protocol_version")
 
 
+@pytest.mark.quick("version")
 @pytest.mark.parametrize("name", POLICIES)
 def test_outgoing_connections_keep_to_the_policy(cluster: Cluster, tmp_path: Path, name: str) -> None:
     policy, forbidden = POLICIES[name]

@@ -62,6 +62,7 @@ def launch(request, cache, tmp_path):
         yield launch
 
 
+@pytest.mark.quick("node-*")
 def test_the_framework_checks_pass(launch):
     with socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
@@ -70,6 +71,7 @@ def test_the_framework_checks_pass(launch):
     assert process.returncode == 0, output
 
 
+@pytest.mark.medium
 @pytest.mark.each_value_once("node-rails")
 def test_200_requests_of_two_processes_make_one_query(cache, launch):
     servers, key = cache[0], "herd:" + fresh_keys(1)[0]
@@ -90,31 +92,37 @@ def check_python(django, script, *arguments):
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.medium
 def test_pages_are_cached_as_django_caches_them(cache, django):
     # The steps are prime, so that every value of each column of the table is used.
     steps = (1, 11) if settings.LONG else (23, 211)
     check_python(django, "django_pages.py", *cache[1], steps[cache[1][1] != "node"])
 
 
+@pytest.mark.medium
 def test_arguments_make_keys_of_their_own(node1, django):
     check_python(django, "python_keys.py", f"redis://127.0.0.1:{node1.port}", "node")
 
 
+@pytest.mark.medium
 def test_leases_end_and_stale_values_stay_stale(cache, django):
     if cache[1][1] != "node" and not settings.LONG:
         pytest.skip("the long tier runs this on a cluster")
     check_python(django, "django_leases.py", *cache[1], "long" if settings.LONG else "quick")
 
 
+@pytest.mark.medium
 def test_removals_and_client_errors_end_what_they_should(cache, django):
     check_python(django, "django_removals.py", *cache[1], "quick")
 
 
+@pytest.mark.medium
 def test_options_mean_what_they_do_in_djangos_backend(start, django, tmp_path_factory):
     path = tmp_path_factory.mktemp("unix") / "socket"
     check_python(django, "django_options.py", f"redis://127.0.0.1:{start({'unixsocket': str(path)}).port}", path)
 
 
+@pytest.mark.medium
 @pytest.mark.each_value_once("gevent-*", "asgi-direct")
 @pytest.mark.parametrize("start_up", ["direct", "fork"])
 @pytest.mark.parametrize("host", ["wsgi", "threads", "asgi", "gevent"])
@@ -122,6 +130,7 @@ def test_the_applications_code_runs_as_under_djangos_backend(node1, django, tmp_
     check_python(django, "django_hosts.py", f"redis://127.0.0.1:{node1.port}", host, start_up, tmp_path)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("before", ["made", "used"])
 @pytest.mark.parametrize("change", ["patch", "fork", "fork,patch"])
 def test_a_cache_from_before_a_fork_or_gevents_patching_survives_a_time_out(start, django, before, change):

@@ -19,6 +19,8 @@ from support.freezing import frozen
 from support.proxy import Proxy
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.medium
+
 # A lease that is left behind outlasts the test.
 PATIENT = {"lease": 600, "wait": 1800}
 # In a cluster of two primaries, these belong to the first and the second.

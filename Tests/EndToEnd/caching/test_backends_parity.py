@@ -18,6 +18,8 @@ from support import programs, settings
 from support.stampede import entrance
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.medium
+
 BACKENDS = Path(__file__).resolve().parents[3] / "Backends"
 CLIENTS = Path(__file__).resolve().parent / "backend_clients"
 # A lease lasts 600 seconds and is renewed every 20 ms, so it ends only when a test moves the node's clock.

@@ -15,6 +15,8 @@ from support.server import Server
 from support.stampede import entrance, fresh_keys
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.medium
+
 LIBRARY = Path(__file__).resolve().parents[3] / "Backends/ruby/lib"
 CLIENTS = Path(__file__).resolve().parent / "backend_clients"
 # The client's time-out in the tests that stop a server. A healthy server that misses it costs the test another try.

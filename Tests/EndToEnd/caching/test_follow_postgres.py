@@ -75,6 +75,7 @@ def test_a_load_in_flight_is_not_stored(shop, start, sql):
             assert reader.ask("LEASE.SET", key, token, "old", "PX", 600000, *tags) is None
 
 
+@pytest.mark.medium
 def test_toasted_values_partitions_and_a_rules_file(shop, start, tmp_path):
     slug, cache = "s" * 5000, start()
     shop.run(f"""
@@ -105,6 +106,7 @@ def test_a_large_transaction(shop, start):
         assert follower.metric("sweeps_total") == 1 and follower.metric("keys_invalidated_total") >= count - 9
 
 
+@pytest.mark.medium
 def test_the_printed_sql_sets_the_database_up_and_a_commit_must_be_visible(start):
     cache = start()
     with Postgres(wal_level="replica") as postgres:
@@ -300,6 +302,7 @@ def test_tls_a_user_and_another_database(shop):
             assert (connection.ask("KEYS", "product:*"), connection.ask("SELECT", 0), connection.ask("DBSIZE")) == ([], b"OK", 1)
 
 
+@pytest.mark.medium
 def test_a_cluster_with_moving_slots(shop, cluster):
     source, target, _ = cluster.start(3)
     cluster.form(primaries=3)

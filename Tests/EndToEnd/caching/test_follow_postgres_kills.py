@@ -136,6 +136,7 @@ def prove(nodes, kill_cache, seed):
             assert stale_keys() == [], f"after killing: {name}\n{follower.log_end()}"
 
 
+@pytest.mark.medium
 def test_with_a_node_that_restarts_from_older_snapshots(start):
     node = start(cores=2)
 

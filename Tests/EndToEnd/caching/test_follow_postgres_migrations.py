@@ -87,6 +87,7 @@ HARMLESS = {
 }
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("is_running", [True, False], ids=["running", "stopped"])
 def test_a_migration_sweeps_its_table_only_if_it_may_change_rows(postgres, start, is_running):
     shop, cache = Shop(postgres), start()
@@ -127,6 +128,7 @@ def test_the_periodic_check_finds_a_migration_and_a_restart_does_not_sweep_it_ag
         assert ask(cache, "GET", "product:1") == b"new"
 
 
+@pytest.mark.medium
 def test_a_partition_that_is_filled_and_dropped_between_two_checks(postgres, start):
     shop, cache = Shop(postgres, f"{SCHEMA}; {SPLIT}"), start()
     with shop.follower(cache, rules=["--key", "t=t:{id}"]), cache.connect(timeout=60) as connection:
@@ -149,6 +151,7 @@ def test_a_locked_new_partition_is_taken_to_have_rows(postgres, start):
         assert ask(cache, "GET", "t:11") is None
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("column", "migration", "key"), [
     ("mood", "ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", "t:sad"),
     ("n", "ALTER TABLE t ALTER n TYPE uuid USING md5(n::text)::uuid", "t:2"),
@@ -177,6 +180,7 @@ def test_the_marker_of_version_0_8_0_needs_no_sweep(postgres, start):
         assert ask(cache, "MGET", "product:1", "product:2") == [b"kept", None]
 
 
+@pytest.mark.medium
 def test_a_sweep_waits_until_a_standby_has_the_migration(postgres, start):
     if peers.version(postgres.binary) < (14, 0):
         pytest.skip("only PostgreSQL 14 and later say when a standby has paused")

@@ -13,6 +13,8 @@ from support.postgres import VERSIONS, Postgres
 from support.shop import Shop, wait_for_marker
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.medium
+
 IDS = range(6)
 
 

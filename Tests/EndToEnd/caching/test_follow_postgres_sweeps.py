@@ -75,6 +75,7 @@ def add_table(shop, name, columns):
     shop.run(f"CREATE TABLE {name} ({columns}); ALTER TABLE {name} REPLICA IDENTITY FULL; ALTER PUBLICATION coronet ADD TABLE {name}")
 
 
+@pytest.mark.medium
 def test_random_values_of_each_type_are_swept_and_near_misses_stay(shop, start):
     seed, cache = settings.seed(), start(cores=2)
     print(f"seed {seed}")
@@ -107,6 +108,7 @@ def test_the_text_of_a_template_is_literal_and_each_column_has_its_own_type(shop
         assert shop.invalidated(cache, [*swept, *kept], "TRUNCATE visits") == swept
 
 
+@pytest.mark.quick("debian-text")
 @pytest.mark.parametrize("kind", ["text", "varchar(20)", "label", "timestamptz", "float8", "int[]"])
 def test_a_key_rule_for_any_other_type_is_refused_until_it_says_what_may_go(shop, start, kind):
     cache = start()
@@ -168,6 +170,7 @@ def test_an_anchor_inside_an_expression_is_refused(shop, node1):
 ID = "123e4567-e89b-12d3-a456-426614174000"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("migration", "swept"), [
     ("ALTER TABLE users ALTER id TYPE bigint", {"user:7", "user:5000000000"}),
     ("ALTER TABLE users ALTER id TYPE uuid USING md5(id::text)::uuid", {"user:7", f"user:{ID}"}),
@@ -192,6 +195,7 @@ def test_a_label_that_an_enum_has_just_gained_or_lost_is_swept(shop, start):
     assert gone == {"users:glad", "users:sad", "users:blue"}
 
 
+@pytest.mark.medium
 def test_a_follower_that_has_never_seen_a_column_deletes_nothing_for_its_rule_and_says_so(shop, start):
     cache = start()
     add_table(shop, "users", "id int")

@@ -56,6 +56,7 @@ SCHEMAS = {
 }
 
 
+@pytest.mark.quick("debian-no key", "debian-stored")
 @pytest.mark.each_value_once("debian-*", "18-stored*", "18-virtual*")
 @pytest.mark.parametrize("name", SCHEMAS)
 def test_the_application_can_write_after_each_piece_of_advice(postgres, node1, name):
@@ -103,6 +104,7 @@ IDENTITIES = {
 }
 
 
+@pytest.mark.quick("debian-nothing")
 @pytest.mark.parametrize("name", IDENTITIES)
 def test_the_advised_identity_survives_a_dropped_column_or_comes_with_a_warning(postgres, node1, name):
     schema, column, identity = IDENTITIES[name]
@@ -123,6 +125,7 @@ def test_the_advised_identity_survives_a_dropped_column_or_comes_with_a_warning(
     shop.run("UPDATE products SET name = 'y'")
 
 
+@pytest.mark.quick("debian")
 def test_check_without_a_row_that_it_can_read(postgres, node1):
     shop = Shop(postgres)
     shop.run(f"CREATE ROLE {shop.name} LOGIN REPLICATION PASSWORD 'secret'")
@@ -146,6 +149,7 @@ LATE = "CREATE {} TABLE late PARTITION OF orders FOR VALUES FROM (10) TO (20); I
 UPDATE = "UPDATE orders SET user_id = 8 WHERE id = 11"
 
 
+@pytest.mark.quick("debian-*")
 @pytest.mark.parametrize("trouble, change", [
     (LATE.format(""), UPDATE),
     *(pytest.param(*row, marks=pytest.mark.long) for row in [
@@ -184,6 +188,7 @@ def test_a_locked_table_and_a_new_partition_while_it_runs(postgres, start):
         assert shop.invalidated(cache, ["product:1", "product:2"], "DELETE FROM products WHERE id = 1") == {"product:1"}
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("encoding, byte", [("SQL_ASCII", "e9"), ("WIN1252", "81")])
 def test_a_byte_that_is_no_character(postgres, start, encoding, byte):
     shop, cache = Shop(postgres, encoding=encoding), start()
@@ -193,6 +198,7 @@ def test_a_byte_that_is_no_character(postgres, start, encoding, byte):
         assert follower.metric("unmapped_sweeps_total") == (encoding != "SQL_ASCII")
 
 
+@pytest.mark.medium
 def test_a_change_that_postgres_cannot_send(postgres, start):
     shop, cache = Shop(postgres), start()
     with shop.follower(cache) as follower:
@@ -207,6 +213,7 @@ def test_a_change_that_postgres_cannot_send(postgres, start):
         assert ask(cache, "GET", "product:1") is None
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("trouble", ["refuses", pytest.param("frozen", marks=pytest.mark.long)])
 def test_one_shard_does_not_stop_the_rest(cluster, trouble):
     well, ill = cluster.start(2, {"cluster-node-timeout": 600000})
@@ -229,6 +236,7 @@ def test_one_shard_does_not_stop_the_rest(cluster, trouble):
         assert follower.metric("sweeps_total") == 1
 
 
+@pytest.mark.medium
 def test_a_name_that_the_user_may_not_touch(start):
     cache = start()
     ask(cache, "ACL", "SETUSER", "follower", "on", ">hidden", "+@all", "~coronet:*", "~barrier:*", "~product:1", "~category:1")
@@ -240,6 +248,7 @@ def test_a_name_that_the_user_may_not_touch(start):
         wait_for(lambda: not ask(cache, "EXISTS", "product:2", "of:category:2"), seconds=60)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("version", VERSIONS)
 @pytest.mark.parametrize("how", [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.long)], ids=["fast", "smart"])
 def test_postgres_shuts_down_while_the_follower_waits(start, version, how):
@@ -278,6 +287,7 @@ def test_the_slot_on_a_former_primary_is_reported(start, version):
                 assert old.run("SELECT FROM pg_replication_slots") == []
 
 
+@pytest.mark.medium
 def test_rules_files_as_people_type_and_save_them(node1, tmp_path):
     plain = "key products=product:{id}\n"
     accepted = [text.encode() for text in [

@@ -64,6 +64,7 @@ def application(name, cache, database, key):
     return fleet([*command, location, database.url, key, REQUESTS])
 
 
+@pytest.mark.quick("2cores-django", "2cores-rails-memcached")
 @pytest.mark.parametrize("name", APPLICATIONS)
 def test_an_unchanged_application_makes_one_query(cache, name):
     with Database() as database, application(name, cache, database, fresh_keys(1)[0]) as pages:
@@ -73,6 +74,7 @@ def test_an_unchanged_application_makes_one_query(cache, name):
         assert len(database.queries) == 1
 
 
+@pytest.mark.medium
 def test_outside_the_prefixes_every_request_queries(cache):
     with Database() as database, application("node-redis", cache, database, "other") as pages:
         wait_for(lambda: len(database.queries) == ALL, seconds=90)
@@ -106,6 +108,7 @@ def recipe(request, tmp_path_factory):
     return lambda *arguments: [sys.executable, CLIENTS / "recipe.py", folder / "cached.py", *arguments, replies]
 
 
+@pytest.mark.quick("2cores-python")
 def test_a_recipe_makes_one_query_even_if_that_outlasts_a_wait(cache, recipe):
     def requests():
         return sum(calls(node, "lease.get") for node in cache.nodes)

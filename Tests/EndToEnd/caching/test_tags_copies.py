@@ -30,6 +30,7 @@ def loaded(server):
     return server
 
 
+@pytest.mark.quick("aof", "rdb")
 @pytest.mark.parametrize("form", ["aof", "rewritten", "rewritten as commands", "rdb"])
 def test_restart_after_a_kill(start, form):
     node = start({"appendonly": "no" if form == "rdb" else "yes", "appendfsync": "always",
@@ -103,6 +104,7 @@ def test_a_replica_applies_invalidations_and_keeps_them_when_promoted(start, rep
     model.check_counts(replica)
 
 
+@pytest.mark.quick("redis7")
 @pytest.mark.parametrize("peer", [lambda: settings.REDIS, peers.redis8, peers.valkey9], ids=["redis7", "redis8", "valkey9"])
 def test_replicas_free_the_keys_and_redis_takes_over_without_them(start, peer):
     primary, replica, model = start(cores=2), start(), Model(6, databases=2)
@@ -123,6 +125,7 @@ def test_replicas_free_the_keys_and_redis_takes_over_without_them(start, peer):
     assert "db5" not in redis.info("keyspace")
 
 
+@pytest.mark.quick("redis7")
 @pytest.mark.parametrize("peer", [lambda: settings.REDIS, peers.redis8, peers.valkey9], ids=["redis7", "redis8", "valkey9"])
 def test_wait_counts_redis_only_with_the_deletions(start, peer):
     primary, replica, redis, model = start(cores=2), start(), start(binary=peer()), Model(8, databases=2)

@@ -105,6 +105,7 @@ def test_they_hear_of_evicted_keys(start, stack):
         assert told == keys
 
 
+@pytest.mark.quick("2cores-GET b", "2cores-INCR a")
 @pytest.mark.parametrize("next_command", [("GET", "a"), ("GET", "b"), ("INCR", "a"), ("INCR", "b"), ("PING",)], ids=" ".join)
 def test_an_invalidation_precedes_the_next_reply(start, cores, stack, next_command):
     server = start(cores=cores)

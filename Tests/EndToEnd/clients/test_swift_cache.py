@@ -33,6 +33,7 @@ def servers(request):
     return nodes
 
 
+@pytest.mark.quick("coronet")
 def test_1000_concurrent_misses_from_four_processes_cause_one_load(servers):
     with contextlib.ExitStack() as stack:
         processes = [stack.enter_context(Scenario("stampede", servers[0])) for _ in range(4)]
@@ -74,6 +75,7 @@ def test_near_caches_follow_writes_and_flushes(servers):
             assert ask(server, "FLUSHALL") == b"OK"
 
 
+@pytest.mark.quick("coronet-*", "cluster-reads", "redis-reads")
 @pytest.mark.parametrize("name", ["reads", "failed-loads", "stale", "early-refresh", "batches", "writes", "write-behind", "lock", "split"])
 def test_scenario(servers, name):
     run(name, servers[0])
@@ -118,6 +120,7 @@ def test_an_announced_key_is_read_from_other_nodes(three):
     assert total >= 2000 and calls(owner, "lease.get") <= 200
 
 
+@pytest.mark.medium
 def test_the_patterns_work_through_the_proxy(three):
     for node in three.nodes:
         node.run("FLUSHALL")
@@ -126,6 +129,7 @@ def test_the_patterns_work_through_the_proxy(three):
             run(name, proxy)
 
 
+@pytest.mark.medium
 def test_the_patterns_work_on_a_redis_cluster(cluster):
     cluster.start(2, binary=settings.REDIS)
     cluster.form(primaries=2)

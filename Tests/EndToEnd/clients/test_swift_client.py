@@ -37,6 +37,7 @@ def servers(request):
     return nodes
 
 
+@pytest.mark.quick("coronet-*", "cluster-commands", "redis-commands")
 @pytest.mark.parametrize("name", ["commands", "pipelining", "transactions", "ordered", "binary-keys", "scans", "lua-script"])
 def test_scenario(servers, name):
     run(name, servers[0])
@@ -204,6 +205,7 @@ def test_a_scan_finds_the_keys_of_a_slot_that_is_still_moving(cluster, binary):
         begin_migration(number, source, target)
 
 
+@pytest.mark.medium
 def test_a_scan_finds_slots_that_leave_and_come_back(cluster):
     _, last, first = two_nodes(cluster)
     with Scenario("scan-interrupted", first) as scenario:
@@ -213,6 +215,7 @@ def test_a_scan_finds_slots_that_leave_and_come_back(cluster):
                 eventually(lambda new=target.id: all(100 in node.view()[new].slots for node in cluster.nodes), "the slots did not move")
 
 
+@pytest.mark.medium
 def test_a_scan_starts_over_on_a_node_that_restarts_between_pages(cluster):
     [node] = cluster.start(1)
     cluster.form(primaries=1)
@@ -310,6 +313,7 @@ def test_sentinel_failover_repeats_no_write(start):
         primary.start()
 
 
+@pytest.mark.quick("rebuilt")
 @pytest.mark.parametrize("case", another_cluster.CASES)
 def test_it_stays_with_its_cluster(case):
     @contextlib.contextmanager

@@ -56,11 +56,13 @@ def test_on_a_node_of_eight_cores(start):
     check_applications(start({"cpu-pinning": "no", "core-realtime": "no"}, cores=8), "server", lambda: None)
 
 
+@pytest.mark.medium
 def test_on_a_cluster(cluster):
     admin("create", *cluster.start(4), "--replicas", 1, "--placement", "ranges")
     check_applications(cluster.nodes[0], "cluster", lambda: fail_over(cluster))
 
 
+@pytest.mark.medium
 def test_through_the_proxy(cluster):
     cluster.start(2, cores=8)
     cluster.start(2)

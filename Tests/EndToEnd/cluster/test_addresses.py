@@ -20,6 +20,7 @@ def has_ipv6():
     return True
 
 
+@pytest.mark.quick("::1-*")
 @pytest.mark.parametrize("host, seed", [
     ("127.0.0.1", "127.0.0.1"), ("localhost", "127.0.0.1"), ("localhost", "localhost"),
     pytest.param("::1", "[::1]", marks=pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6 loopback")),

@@ -14,6 +14,7 @@ from support.server import Server
 from support.shop import Shop
 
 
+@pytest.mark.quick("rebuilt")
 @pytest.mark.parametrize("case", CASES)
 def test_the_proxy(case):
     @contextlib.contextmanager
@@ -30,6 +31,7 @@ def postgres():
         yield server
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("case", CASES)
 def test_follow_postgres(postgres, case):
     shop = Shop(postgres)
@@ -52,6 +54,7 @@ def test_follow_postgres(postgres, case):
     check(case, program)
 
 
+@pytest.mark.quick("rebuilt")
 @pytest.mark.parametrize("case", ["while it is down", "rebuilt"])
 def test_a_region_link(case):
     """The other cluster is a region of the same name. A link to a healthy cluster does not return to its seeds."""

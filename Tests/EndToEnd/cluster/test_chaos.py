@@ -18,6 +18,8 @@ from support.chaos.run import TOPOLOGIES, Run, Topology
 from support.network import Network
 
 QUICK_SEEDS = [4, 6, 7, 9, 20, 23]
+# The other quick seeds are medium tests.
+CHEAP_SEEDS = [4]
 LONG_SEEDS = range(1, 101)
 QUICK_LINK_SEEDS = [15]
 LONG_LINK_SEEDS = range(22)
@@ -28,7 +30,8 @@ def seeds(quick, long):
     if chosen := os.environ.get("CORONET_CHAOS_SEEDS"):
         ranges = [part.split("-") for part in chosen.split(",")]
         return [seed for ends in ranges for seed in range(int(ends[0]), int(ends[-1]) + 1)]
-    return [pytest.param(seed, marks=[] if seed in quick else [pytest.mark.long]) for seed in long]
+    marks = {seed: pytest.mark.medium for seed in quick} | {seed: () for seed in quick if seed in CHEAP_SEEDS}
+    return [pytest.param(seed, marks=marks.get(seed, pytest.mark.long)) for seed in long]
 
 
 @contextlib.contextmanager

@@ -105,6 +105,7 @@ def test_passwords(cluster):
     assert "Cluster ok" in admin("status", cluster.endpoints[1], environment={"REDISCLI_AUTH": "se cret"})
 
 
+@pytest.mark.medium
 def test_create_changes_nothing_if_one_node_is_unfit(cluster, start):
     fresh, used = cluster.start(2, {"core-ports": "yes"})
     assert "no node owns 16384 slots" in admin("status", used, status=1)

@@ -131,6 +131,7 @@ def test_tags_and_expiry_survive_and_slices_end_anywhere(folder):
             assert left() == []
 
 
+@pytest.mark.medium
 def test_a_bad_backup_or_a_used_cluster_changes_nothing(folder):
     good, bad = folder / "good", folder / "bad"
 
@@ -219,6 +220,7 @@ def test_slots_that_move_meanwhile_start_the_backup_again(folder):
         check(cluster.nodes, data)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("event", ["failover", "lost replica"])
 def test_a_backup_outlasts_a_change_of_its_shard(folder, event):
     with formed(1, replicas=1, cores=1) as cluster:
@@ -239,6 +241,7 @@ def test_a_backup_outlasts_a_change_of_its_shard(folder, event):
         check(cluster.live, data)
 
 
+@pytest.mark.medium
 def test_an_interrupted_backup_is_no_backup_and_an_open_slot_is_waited_for(folder):
     with formed(2, cores=1) as cluster:
         first, second = cluster.nodes
@@ -270,6 +273,7 @@ def test_a_full_disk_leaves_nothing_behind(folder):
         subprocess.run(["umount", "-l", folder], check=True)
 
 
+@pytest.mark.medium
 def test_over_tls_with_the_documented_permissions(cluster, folder):
     cluster.nodes.append(node := TLSNode(STEADY).start())
     cluster.form(primaries=1)

@@ -116,6 +116,7 @@ def test_a_link_is_closed_at_its_send_buffer_limit(cluster):
     assert node.cluster_info()["total_cluster_links_buffer_limit_exceeded"] == "1"
 
 
+@pytest.mark.quick("redis8")
 @pytest.mark.parametrize("peer", [peers.redis8, peers.valkey9])
 def test_coronet_votes_in_a_failover_between_newer_servers(cluster, peer):
     primary = cluster.add(binary=peer())

@@ -53,6 +53,7 @@ def test_redis_cli_follows_redirections(created, port):
     assert created.nodes[2].run("GET", key) == b"there"
 
 
+@pytest.mark.quick("core-port")
 def test_redis_benchmark_reaches_every_primary(created, port):
     run("redis-benchmark", "--cluster", "-p", port, "-t", "set,get", "-n", 2000, "-c", 10, "-r", 100, "-q")
     assert all(node.run("DBSIZE") > 0 for node in created.nodes[:3])
@@ -105,6 +106,7 @@ def test_a_client_of_core_ports_causes_no_hops(created):
         assert hops() == before
 
 
+@pytest.mark.quick("main-port")
 @pytest.mark.parametrize("offset", [0, 1], ids=["main-port", "core-port"])
 def test_redis_py_carries_on_after_a_failover(cluster, offset):
     primary, *_, replica = cluster.start(4, {"core-ports": "yes"})

@@ -5,6 +5,8 @@ import re
 import shutil
 import subprocess
 
+import pytest
+
 from support import programs, settings, tls
 from support.cluster import admin
 from support.configured import FileNode
@@ -108,6 +110,7 @@ def test_rotating_a_password_in_the_acl_file(cluster, tmp_path):
     assert primary.info("stats")["acl_access_denied_auth"] == "0"
 
 
+@pytest.mark.medium
 def test_replacing_the_ca(cluster, tmp_path):
     old, new = tls.identity(), tls.Authority("successor").issue("node")
     files = tls.Identity(tmp_path / "node.crt", tmp_path / "node.key", tmp_path / "ca.crt")

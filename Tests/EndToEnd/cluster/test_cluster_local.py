@@ -77,6 +77,7 @@ def read_data(port):
         return dict(zip(DATA, client.mget_nonatomic(list(DATA)), strict=True))
 
 
+@pytest.mark.medium
 def test_a_killed_primary_is_replaced_and_the_cluster_restarts_with_its_data(local, scratch):
     port, directory = free_port(6), scratch / "new" / "cluster"
     run = local("--port", port, "--dir", directory)

@@ -142,6 +142,7 @@ def counting_through(proxy):
     assert proxy.ask("MGET", *values) == list(values.values())
 
 
+@pytest.mark.medium
 def test_restart_takes_replicas_first_and_keeps_the_roles(cluster, folder):
     first, second, *replicas = cluster.start(4, OURS, cores=1)
     cluster.form(primaries=2)
@@ -157,6 +158,7 @@ def test_restart_takes_replicas_first_and_keeps_the_roles(cluster, folder):
     assert roles(cluster) == before
 
 
+@pytest.mark.medium
 def test_restart_goes_on_when_the_planned_stand_in_has_moved_to_another_shard(cluster, folder):
     def exchange_replicas(node):
         """As replica migration does while a host is away."""

@@ -8,6 +8,7 @@ from support.slots import slot
 LIBRARY = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
 
 
+@pytest.mark.medium
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("directive, refusal", [("sync-replicas", "REPLTIMEOUT"), ("min-replicas-to-write", "NOREPLICAS")])
 @pytest.mark.parametrize("replica_first", [False, True])

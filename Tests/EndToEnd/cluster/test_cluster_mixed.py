@@ -16,6 +16,7 @@ def group(request, cluster):
     return cluster.nodes[0], cluster.nodes[3]
 
 
+@pytest.mark.quick("redis-to-coronet")
 def test_a_killed_primary_is_replaced_by_the_other_kind(cluster, group):
     primary, replica = group
     with ClusterLedger(group, confirm=True) as ledger:
@@ -30,6 +31,7 @@ def test_a_killed_primary_is_replaced_by_the_other_kind(cluster, group):
     ledger.check(replica, ledger.confirmed + ledger.acknowledged[replica])
 
 
+@pytest.mark.quick("coronet-to-redis")
 def test_manual_failover_to_the_other_kind_loses_no_write(cluster, group):
     primary, replica = group
     with ClusterLedger(group, confirm=False) as ledger:

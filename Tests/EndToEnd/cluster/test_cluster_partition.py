@@ -31,6 +31,7 @@ def group(network, cluster):
     return cluster.nodes[0], cluster.nodes[3]
 
 
+@pytest.mark.medium
 def test_an_isolated_primary_stops_taking_writes_and_is_replaced(network, cluster, group):
     primary, replica = group
     probe = next(primary.keys("probe"))
@@ -60,6 +61,7 @@ def test_with_synchronous_replication_a_partition_loses_no_acknowledged_write(ne
     ledger.check(replica, ledger.acknowledged[primary] + ledger.acknowledged[replica])
 
 
+@pytest.mark.medium
 def test_an_isolated_replica_is_not_promoted_and_catches_up(network, cluster, group):
     primary, replica = group
     with ClusterLedger(group, confirm=False) as ledger:
@@ -73,6 +75,7 @@ def test_an_isolated_replica_is_not_promoted_and_catches_up(network, cluster, gr
     ledger.check(primary, ledger.acknowledged[primary])
 
 
+@pytest.mark.medium
 def test_create_names_a_blocked_bus_and_finishes_when_run_again(network, cluster):
     hosts = [network.add_host() for _ in range(3)]
     for host in sorted(hosts * 2):

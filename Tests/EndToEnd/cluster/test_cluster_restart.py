@@ -71,6 +71,7 @@ def lose_files(node):
     shutil.rmtree(node.directory / "appendonlydir", ignore_errors=True)
 
 
+@pytest.mark.quick("rdb")
 @pytest.mark.parametrize(("directives", "end", "binary"), [
     (RDB, "stop", None), (AOF, "kill", None), (AOF, "stop", settings.REDIS), ({**AOF, "repl-backlog-ttl": 1}, "stop", None),
 ], ids=["rdb", "aof after a crash", "redis replica", "backlog freed"])
@@ -88,6 +89,7 @@ def test_a_newer_primary_does_not_yield_to_a_stale_replica(cluster, directives, 
     assert_wins(cluster, primary, replica, ["first", "second"])
 
 
+@pytest.mark.quick("aof")
 @pytest.mark.parametrize("directives", [RDB, AOF], ids=["rdb", "aof"])
 def test_a_clean_restart_of_all_nodes_needs_no_failover_and_no_full_sync(cluster, directives):
     primary, replica = shard(cluster, directives)
@@ -123,6 +125,7 @@ def test_a_restored_backup_is_not_replaced_by_a_replica_without_keys(cluster):
     assert_wins(cluster, primary, replica, ["first"])
 
 
+@pytest.mark.quick("together-rdb")
 @pytest.mark.parametrize("directives", [RDB, AOF], ids=["rdb", "aof"])
 @pytest.mark.parametrize("is_late", [False, True], ids=["together", "replica is late"])
 def test_a_primary_that_lost_its_files_yields_to_a_replica_that_loaded_some(cluster, directives, is_late):
@@ -159,6 +162,7 @@ def test_a_backup_replaces_newer_data_if_the_replica_may_not_take_over(cluster):
     assert_wins(cluster, primary, replica, ["first"])
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("binary", [settings.CORONET, settings.REDIS], ids=["coronet", "redis"])
 def test_a_replica_does_not_copy_another_node_at_its_primarys_address(cluster, binary):
     first = cluster.add(AOF)
@@ -206,6 +210,7 @@ def test_a_primary_that_restarts_empty_deletes_nothing_in_the_passive_region(clu
     assert "cmdstat_del" not in west.info("commandstats")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("failing", ["source", "target"])
 def test_a_slot_that_moves_key_by_key_survives_a_failover(cluster, failing):
     nodes = cluster.start(4)

@@ -48,6 +48,7 @@ def test_a_user_is_set_saved_and_deleted_everywhere(cluster, nodes):
     assert not any(logs_in(node, "two words") for node in nodes)
 
 
+@pytest.mark.medium
 def test_what_is_refused_unsaved_or_different_is_reported(cluster, nodes, folder):
     assert "No node has made the change" in admin("user", "set", nodes[0], "app", "--", "on", "+nonsense", status=1)
     refusal = admin("user", "set", nodes[0], "app", "--", "<it's secret", status=1)

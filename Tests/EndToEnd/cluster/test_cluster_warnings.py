@@ -2,6 +2,8 @@
 
 import signal
 
+import pytest
+
 from support import settings
 from support.cluster import admin, admin_running, eventually
 from support.resharding import fill, migrations
@@ -9,6 +11,7 @@ from support.resharding import fill, migrations
 STEADY = {"cluster-node-timeout": 600_000}
 
 
+@pytest.mark.medium
 def test_a_zone_risk_after_a_failover_is_reported_and_mended(cluster):
     for zone in ("north", "south", "west", "south"):
         cluster.add({**STEADY, "availability-zone": zone, "cluster-manual-failover-timeout": 60_000})
@@ -59,6 +62,7 @@ def test_versions_differ_but_their_spelling_of_users_does_not(cluster):
     assert "members differ in version" in warning and f"on {theirs}" in warning and "cluster restart" not in warning
 
 
+@pytest.mark.medium
 def test_no_slot_moves_to_a_node_that_would_lock_out_a_user(cluster):
     first, second = cluster.start(2, STEADY, cores=1)
     cluster.form(primaries=2)
@@ -82,6 +86,7 @@ def test_no_slot_moves_to_a_node_that_would_lock_out_a_user(cluster):
     assert "the permissions of" not in admin(*add, "--dry-run")
 
 
+@pytest.mark.medium
 def test_an_interrupted_add_says_that_the_migration_goes_on(cluster):
     [old] = cluster.start(1, STEADY, cores=1)
     cluster.form(primaries=1)

@@ -66,6 +66,7 @@ def single(cluster):
     return cluster.form(primaries=1).nodes[0]
 
 
+@pytest.mark.medium
 def test_failover_goes_on_while_etcd_is_down(cluster, etcd):
     primary, other, _, replica = cluster.start(4)
     cluster.form(primaries=3)
@@ -166,6 +167,7 @@ def publish_and_watch(single, etcd, environment):
         proxy.wait_for_log("etcd has epoch 77")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("kind", [Etcd, ConfiguredEtcd])
 def test_a_separate_password_before_and_after_auth_is_enabled(single, kind):
     login = {"ETCDCTL_USER": "root", "ETCDCTL_PASSWORD": "se:cret"}
@@ -181,6 +183,7 @@ def test_a_separate_password_before_and_after_auth_is_enabled(single, kind):
         publish_and_watch(single, etcd, login)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("name, login", [("root", {}), ("nobody", {"ETCDCTL_USER": "root:se:cret"})], ids=["by-name", "by-password"])
 def test_a_certificate_with_a_common_name_while_auth_is_on(single, name, login):
     own, root, client = identity(), authority().issue("root"), authority().issue(name)

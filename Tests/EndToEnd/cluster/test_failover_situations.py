@@ -73,6 +73,7 @@ def seconds_until_it_serves(binary, folder, mode, state, loss):
     return seconds
 
 
+@pytest.mark.quick("cluster-catching_up-crash", "sentinel-*")
 @rows(QUICK)
 def test_the_replica_takes_over(folder, mode, state, loss):
     seconds_until_it_serves(settings.CORONET, folder, mode, state, loss)

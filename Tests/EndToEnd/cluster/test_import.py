@@ -29,6 +29,7 @@ def targets(cluster):
     return cluster.form(primaries=2).nodes
 
 
+@pytest.mark.quick("redis7")
 @pytest.mark.parametrize("kind", BINARIES)
 def test_every_type_is_copied_and_followed_under_a_writing_client(start, targets, kind):
     source = start(AT_ONCE, binary=BINARIES[kind](), cores=2)
@@ -44,6 +45,7 @@ def test_every_type_is_copied_and_followed_under_a_writing_client(start, targets
     assert_same(digest(source), digest(*targets), ignore=["entries read"])
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("kind", ["redis7", "redis8"])
 def test_exchanging_the_sides_is_the_way_back(start, targets, kind):
     data = Awkward(large_bytes=300 << 10, string_bytes=1 << 20, small_keys=300, databases=(0,), field_ttls=kind != "redis7")
@@ -94,6 +96,7 @@ def test_a_slot_that_stays_half_moved_is_named(start, targets):
     assert "gave up after 1 s: slot 7 of the source is half moved" in run_import(start(), targets[0], "--timeout", 1, status=1)
 
 
+@pytest.mark.quick("MULTI; INCR a*")
 @pytest.mark.parametrize("lines", [
     "MSET a 1 b 2 c 3; DEL a b; UNLINK c old; SET d 1",
     "MULTI; INCR a; INCR b; RPUSH c x y; EXEC; LPOP c",
@@ -114,6 +117,7 @@ def test_writes_are_followed(redis, targets, lines):
     assert_same(digest(redis), digest(*targets))
 
 
+@pytest.mark.quick("*late 1; PERSIST key")
 @pytest.mark.parametrize("lines", [
     "HSET key late 1; PEXPIRE key 1000000", "HSET key late 1; PERSIST key", "PEXPIRE key 1000000", "RENAME key {key}new; PERSIST {key}new",
 ], ids=lambda lines: lines[-20:])
@@ -129,6 +133,7 @@ def test_a_key_that_the_source_prolongs_outlives_its_deadline_on_a_target_that_i
     assert_same(digest(redis), digest(target))
 
 
+@pytest.mark.quick("SWAPDB*")
 @pytest.mark.parametrize(("lines", "name"), [
     ("SET a 1; RENAME a b", "RENAME"), ("SADD a 1; SUNIONSTORE b a", "SUNIONSTORE"), ("SELECT 1; LPUSH a 1", "LPUSH"),
     ("SET a 1; MOVE a 2", "MOVE"), ("SWAPDB 0 1", "SWAPDB")])
@@ -151,6 +156,7 @@ def test_the_plan_names_what_stands_in_the_way_and_changes_nothing(start):
     assert "the same" in run_import(target, target, "--replace", status=1)
 
 
+@pytest.mark.medium
 def test_one_database_of_several_becomes_database_0(redis, targets):
     run(redis, "SET other 1", "SELECT 2", "SET a 1", "RPUSH list x", "DEBUG POPULATE 20000")
     with following(targets[0], redis, "--database", 2, "--verify", "all") as tool:
@@ -169,6 +175,7 @@ def test_a_source_that_denies_psync_is_scanned(redis, targets):
     assert_same(digest(redis), digest(*targets), ignore=["entries read"], slack_ms=5000)
 
 
+@pytest.mark.quick("SET text other-*")
 @pytest.mark.parametrize(("line", "finding"), [
     ("SET text other", "has another value"), ("SREM set 1", "has another value"), ("DEL set", "is missing on the target"),
     ("SET extra 1", "is only on the target"), ("PERSIST brief", "has another TTL")])
@@ -241,6 +248,7 @@ print(len(queries))
 """
 
 
+@pytest.mark.medium
 def test_a_django_application_makes_no_query_after_the_switch(start, redis):
     def queries(server, pages):
         return int(subprocess.check_output([sys.executable, "-c", PAGES, f"redis://{endpoint(server)}", str(pages)], timeout=60))

@@ -116,6 +116,7 @@ def test_a_late_write_deletes_no_key_that_was_there_when_the_source_is_gone(star
     assert run(target, "LINDEX kept -1", "HGET hash kept") == [b"a", b"1"]
 
 
+@pytest.mark.quick("multi")
 @pytest.mark.parametrize("command", ["multi", "exec", "exists", "hlen", "hexists"])
 def test_a_user_that_cannot_check_for_expired_keys_is_refused_in_the_plan(start, command):
     source, target = pair(start, "redis8")
@@ -150,6 +151,7 @@ def test_a_key_of_the_snapshot_that_has_expired_on_the_way_still_gets_its_writes
     assert run(target, "MGET counter saved", "HGET hash saved") == [(None, b"6"), b"5"]
 
 
+@pytest.mark.quick("redis8-finish")
 @pytest.mark.parametrize("ending", ["finish", "error"])
 @pytest.mark.parametrize("kind", TARGETS)
 def test_the_target_has_the_true_deadlines_during_the_import_and_after_it(start, kind, ending):
@@ -260,6 +262,7 @@ def test_a_mode_that_the_operator_has_set_stays(start, kind):
     assert mode(target) == b"yes"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("kind", TARGETS)
 def test_no_write_recreates_a_part_of_a_key_that_the_target_has_evicted(start, kind):
     source, target = pair(start, kind, {"maxmemory": "8mb", "maxmemory-policy": "allkeys-lru"})

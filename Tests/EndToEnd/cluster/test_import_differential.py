@@ -115,18 +115,21 @@ def import_under_events(source_kind, target_kind, seed, *options):
         assert status == 0
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("source", "target", "seed"), [
     ("redis8", "coronet", 2), ("valkey", "coronet", 9), ("coronet", "redis8", 3), ("coronet", "valkey", 10)])
 def test_the_copy_is_equal(source, target, seed):
     import_under_events(source, target, seed)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", [2, *(pytest.param(seed, marks=pytest.mark.long) for seed in (1, 3, 4))])
 def test_the_copy_is_equal_outside_import_mode(seed):
     """A single node is not put into that mode if a database is named."""
     import_under_events("redis8", "coronet", seed, "--database", 0)
 
 
+@pytest.mark.quick("Standalone")
 @pytest.mark.parametrize("shape", [Standalone, Sharded])
 def test_a_function_library_that_is_under_way_reaches_the_targets_next_primary(shape):
     with Standalone(settings.CORONET, 1, {}) as source, shape(settings.CORONET, 1, {}) as target:

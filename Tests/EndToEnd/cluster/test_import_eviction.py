@@ -47,6 +47,7 @@ def store(start):
     return start(AT_ONCE, binary=BINARIES["redis8"]())
 
 
+@pytest.mark.quick("coronet-1gb-noeviction-allkeys-lru*")
 @pytest.mark.parametrize(("limit", "policy", "target_policy", "is_cache"), POLICIES)
 @pytest.mark.parametrize("kind", ["coronet", pytest.param("redis8", marks=pytest.mark.long)])
 def test_the_status_says_whether_the_target_has_evicted_what_the_source_keeps(start, store, kind, limit, policy, target_policy, is_cache):
@@ -82,6 +83,7 @@ def test_a_store_that_is_far_too_large_is_refused_before_any_change_unless_evict
     assert event(run_import(target, store, "--replace", "--json", ADVICE), "done")["evicted"] > 0
 
 
+@pytest.mark.medium
 def test_buffers_and_other_databases_of_the_source_refuse_nothing(start, store):
     fill(store, FAR_TOO_MANY)
     run(store, "SWAPDB 0 1")
@@ -91,6 +93,7 @@ def test_buffers_and_other_databases_of_the_source_refuse_nothing(start, store):
     assert event(run_import(start(small()), store, "--json", "--database", 0), "done")["evicted"] == 0
 
 
+@pytest.mark.medium
 def test_a_backup_that_fits_once_it_is_compressed_is_restored(cluster, folder):
     cluster.start(1, {**small(), "value-compression": "yes", "value-compression-idle": 0})
     [node] = cluster.form(primaries=1).nodes
@@ -109,6 +112,7 @@ def test_a_store_that_is_scanned_counts_too(start, store):
     assert "the target has evicted" in run_import(start(small()), store, status=1)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("options", [(), ("--database", 0)], ids=["import mode", "checks"])
 def test_a_store_that_outgrows_the_target_while_it_is_followed_is_no_success(start, store, options):
     target = start(small())
@@ -122,6 +126,7 @@ def test_a_store_that_outgrows_the_target_while_it_is_followed_is_no_success(sta
     assert not tool.events("done")
 
 
+@pytest.mark.medium
 def test_the_operator_is_not_told_to_switch_to_a_target_that_lacks_keys(start, store):
     fill(store, MANY)
     with following(start(small()), store) as tool:
@@ -132,6 +137,7 @@ def test_the_operator_is_not_told_to_switch_to_a_target_that_lacks_keys(start, s
     assert caught_up["evicted"] > 0 and "Do not switch" in caught_up["message"]
 
 
+@pytest.mark.medium
 def test_a_target_that_will_evict_once_import_mode_ends_is_no_success(start, store):
     target = start({"maxmemory": "1gb", "maxmemory-policy": "allkeys-lru"})
     fill(store, MANY)
@@ -142,6 +148,7 @@ def test_a_target_that_will_evict_once_import_mode_ends_is_no_success(start, sto
         assert ADVICE in tool.end(1)
 
 
+@pytest.mark.quick("flags1-*")
 @pytest.mark.parametrize(("flags", "options", "status"), [((), (), 0), (("-M",), (), 1), (("-M",), (ADVICE,), 0)])
 def test_memcached_is_a_store_only_if_it_does_not_evict(start, flags, options, status):
     target, chance = start(small()), random.Random(1)
@@ -161,6 +168,7 @@ def backup(folder):
     return folder / "backup"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
 def test_a_backup_that_does_not_fit_is_refused_before_any_change_unless_eviction_is_allowed(cluster, backup, policy):
     cluster.start(1, small(policy))
@@ -174,6 +182,7 @@ def test_a_backup_that_does_not_fit_is_refused_before_any_change_unless_eviction
     assert 0 < key_count(node) < MANY
 
 
+@pytest.mark.medium
 def test_a_restore_during_which_the_cluster_evicts_is_no_success(cluster, backup):
     cluster.start(1, {"maxmemory": "1gb", "maxmemory-policy": "allkeys-lru"})
     [node] = cluster.form(primaries=1).nodes

@@ -94,6 +94,7 @@ EVENTS = {
 }
 
 
+@pytest.mark.quick("target-primary killed")
 @pytest.mark.each_value_once("target-primary killed", "redis source-slots moved", "coronet source-planned failover")
 @pytest.mark.parametrize("event", EVENTS)
 @pytest.mark.parametrize("side", ["redis source", "coronet source", "target"])
@@ -131,6 +132,7 @@ def test_it_reads_from_a_replica_and_follows_a_standalone_failover(start):
     primary.start()
 
 
+@pytest.mark.quick("link")
 @pytest.mark.parametrize("victim", ["tool", "link", "target"])
 def test_a_copy_that_breaks_in_the_middle_keeps_no_deleted_key(start, victim):
     def key_count():

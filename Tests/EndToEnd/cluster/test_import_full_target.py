@@ -35,6 +35,7 @@ def refusals(target):
     return target.info("errorstats").get("errorstat_OOM")
 
 
+@pytest.mark.medium
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lfu"])
 @pytest.mark.parametrize("stage", ["snapshot", "stream", "scan"])
@@ -55,6 +56,7 @@ def test_a_key_that_is_refused_by_chance_is_written_again(start, stage, policy):
     assert_same({name: whole[name] for name in kept}, kept, slack_ms=SCAN_SLACK_MILLIS if stage == "scan" else 0)
 
 
+@pytest.mark.medium
 def test_a_function_library_that_is_refused_by_chance_is_loaded_again(start):
     source, target = start(AT_ONCE), sparse_target(start, "allkeys-lru", 32768)
     run(source, *(f"SET key{number} 1" for number in range(100)))
@@ -68,6 +70,7 @@ def test_a_function_library_that_is_refused_by_chance_is_loaded_again(start):
     assert run(target, "FCALL one 0") == [1]
 
 
+@pytest.mark.quick("noeviction")
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru", "allkeys-lru"])
 def test_a_target_that_cannot_make_room_stops_it_without_a_wait(start, policy):
     source, target = start(AT_ONCE), small_target(start, policy)

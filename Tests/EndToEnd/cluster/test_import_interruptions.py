@@ -167,6 +167,7 @@ def interrupt(kinds, phase, faults, chance, shapes=(Standalone,)):
             assert sum(b"session:" in key for key in found) == SESSIONS
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("target", "phase", "faults"), [
     ("redis8", "quiet", ["dead source", "SIGKILL"]),
     pytest.param("redis8", "finish", ["dead source"], marks=pytest.mark.long),
@@ -177,6 +178,7 @@ def test_chosen_faults_leave_true_deadlines(target, phase, faults):
     interrupt(("coronet", target), phase, faults, random.Random(phase))
 
 
+@pytest.mark.quick("redis8")
 @pytest.mark.parametrize("kind", ["redis8", "valkey"])
 def test_a_hash_never_arrives_without_the_ttls_of_its_fields(kind):
     """A refusal ends the import at the place where a crash can."""
@@ -190,6 +192,7 @@ def test_a_hash_never_arrives_without_the_ttls_of_its_fields(kind):
         assert deadlines_by_key(target) == {b"session": [DEADLINE] * 2}
 
 
+@pytest.mark.medium
 def test_a_hash_with_many_field_ttls_needs_no_room_for_all_their_commands():
     with Standalone(BINARIES["coronet"](), 1, {}) as source, Standalone(BINARIES["redis8"](), 1, {}) as target:
         run(source.primary, *(f"HSETEX big PXAT {DEADLINE + number} FIELDS 1 f{number} v" for number in range(50_000)))

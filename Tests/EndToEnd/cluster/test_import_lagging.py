@@ -17,6 +17,8 @@ from support.resp import words
 from support.routing import Client
 from support.waiting import wait_for
 
+pytestmark = pytest.mark.medium
+
 SHORT_MILLIS, LONG_MILLIS = 100, 5_000_000
 ROUNDS, GROUPS = 3, 400
 # A group has two keys of one type, `a` and `b`. `f` and `g` are fields, `t` is a short or a long TTL, and `n` a number.

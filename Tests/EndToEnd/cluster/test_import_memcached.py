@@ -54,6 +54,7 @@ def test_keys_flags_and_ttls_arrive_and_nothing_is_overwritten(start, sources):
     assert '"newer" has another value' in admin(*arguments(target, sources, "--dry-run", "--verify", "all"), status=1)
 
 
+@pytest.mark.medium
 def test_a_slow_import_does_not_hold_up_the_source(start, sources):
     """The listing is larger than the sockets' buffers. memcached keeps a lock while it cannot send it."""
     target, keys = start(), [f"page:{number}" for number in range(150_000)]
@@ -110,6 +111,7 @@ def test_the_report_counts_the_keys_without_a_ttl_and_the_target_keeps_its_own(s
     assert given(target) == 3 and ttl(target, "kept") == -1
 
 
+@pytest.mark.medium
 def test_a_killed_import_is_run_again_into_a_cluster(cluster, sources):
     def key_count():
         with Client(nodes[0]) as first, Client(nodes[1]) as second:

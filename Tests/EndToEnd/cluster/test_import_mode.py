@@ -105,11 +105,13 @@ def assert_as_valkey(coronet, valkey, lines, wrapper, is_source):
     assert not found, "\n".join(found)
 
 
+@pytest.mark.quick("2cores-alone")
 @pytest.mark.parametrize("wrapper", WRAPPERS)
 def test_the_import_source_reads_and_writes_expired_keys_and_fields(coronet, valkey, wrapper):
     assert_as_valkey(coronet, valkey, READS + KEY_WRITES + SOURCE_WRITES, wrapper, is_source=True)
 
 
+@pytest.mark.quick("2cores-alone")
 @pytest.mark.parametrize("wrapper", WRAPPERS)
 def test_other_clients_do_not_see_them_and_their_reads_do_not_delete_them(coronet, valkey, wrapper):
     assert_as_valkey(coronet, valkey, READS + KEY_WRITES, wrapper, is_source=False)

@@ -37,6 +37,7 @@ def test_wait_and_failover_do_not_count_it(start, kind):
     assert run(target, "GET key") == [b"2"]
 
 
+@pytest.mark.quick("redis8")
 @pytest.mark.parametrize("kind", SOURCES)
 def test_it_goes_back_to_a_replica_and_the_failover_goes_to_that_one(start, kind):
     primary, replica, target = start(AT_ONCE, binary=BINARIES[kind]()), start(AT_ONCE, binary=BINARIES[kind]()), start()
@@ -53,6 +54,7 @@ def test_it_goes_back_to_a_replica_and_the_failover_goes_to_that_one(start, kind
     assert "Copying again" not in tool.output
 
 
+@pytest.mark.quick("redis8")
 @pytest.mark.parametrize("kind", SOURCES)
 def test_sentinel_does_not_list_it_or_the_plan_says_so(start, kind):
     source = start(AT_ONCE, binary=BINARIES[kind]())
@@ -80,6 +82,7 @@ def test_the_source_keeps_a_link_that_acknowledges_nothing(start, kind):
     assert syncs(source) == (1, 0)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("small_keys", "denied"), [(0, ""), (3000, ""), (3000, " -memory")])
 def test_a_scan_and_its_verification_make_a_full_source_evict_nothing(start, small_keys, denied):
     """Many small values must not make the import ask for as many large ones at once."""
@@ -136,6 +139,7 @@ class CountingRelay(Relay):
         self.batches += b"DUMP" in data
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("denied", ["-psync -sync", "-psync -sync -memory"])
 def test_a_scan_asks_for_small_values_by_the_hundred(start, denied):
     source, target = start(binary=settings.REDIS), start()

@@ -87,6 +87,7 @@ def test_migrate_keeps_everything_above_the_limits_of_target_and_replica(start):
         assert stored(copy) == len(keys)
 
 
+@pytest.mark.medium
 def test_redis_follows_and_loads_what_the_target_has_received(start):
     source, target = start(), start({"appendonly": "yes", "appendfsync": "always"})
     replica = start(binary=settings.REDIS)
@@ -239,6 +240,7 @@ def assert_mirrored(east, west):
     wait_for(lambda: stored(west) == stored(east), "a partial key is left")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("count", [1, 2])
 def test_a_region_link_follows_writes_as_commands(regions, count):
     east, west, _ = regions(count)
@@ -305,6 +307,7 @@ LATE = {
 }
 
 
+@pytest.mark.quick("a key is renamed")
 @pytest.mark.parametrize("writes", LATE.values(), ids=LATE)
 def test_writes_that_reach_a_region_after_a_deadline(regions, writes):
     east, west, network = regions()

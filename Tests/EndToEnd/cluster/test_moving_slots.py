@@ -45,6 +45,7 @@ def asking(connection, *commands):
     return parse(connection.pipeline([("ASKING",), *commands])[-1])
 
 
+@pytest.mark.quick("*-8")
 @pytest.mark.parametrize("count", [1, 8])
 @pytest.mark.parametrize("side", ["source", "target"])
 def test_no_command_uses_a_key_of_the_other_node(cluster, side, count):
@@ -70,6 +71,7 @@ def test_no_command_uses_a_key_of_the_other_node(cluster, side, count):
     assert node.run("DEBUG", "DIGEST") == digest
 
 
+@pytest.mark.quick("*-2")
 @pytest.mark.parametrize("count", [1, 2, 8])
 @pytest.mark.parametrize("side", ["source", "target"])
 def test_a_script_uses_the_keys_that_are_here(cluster, side, count):

@@ -164,6 +164,7 @@ def forget_a_dead_primary(owner, replica, others):
 SLIPS = [drop_slots_on_their_owner, drop_slots_everywhere, forget_the_shard, forget_the_primary_on_one_node, forget_a_dead_primary]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("slip", SLIPS)
 def test_slots_without_an_owner_keep_their_keys(cluster, slip):
     owner, replica, others = shard_and_voters(cluster, {})
@@ -186,6 +187,7 @@ def test_no_failover_is_advised_while_only_one_member_misses_the_primary(cluster
     follow_advice(voters[0], [], "has no live primary")
 
 
+@pytest.mark.medium
 def test_a_replica_with_the_keys_of_another_shard_is_not_named(cluster):
     primary, other, voter, own, stray = cluster.start(5, {**NO_FAILOVER, "cluster-allow-replica-migration": "no"})
     cluster.form(primaries=3)
@@ -296,6 +298,7 @@ def test_valkey_takes_over_from_a_healthy_primary_after_an_earlier_failover(clus
         wait_until_it_serves(successor, voters, value=b"new")
 
 
+@pytest.mark.medium
 def test_the_command_has_the_user_and_the_tls_options_of_the_check(cluster, folder):
     cluster.nodes += [tls.TLSNode(NO_FAILOVER) for _ in range(4)]
     primary, *voters, replica = (node.start() for node in cluster.nodes)

@@ -19,6 +19,7 @@ def check_shares(nodes):
     assert all(abs(len(node.myself().slots) - SLOTS / len(nodes)) <= 32 for node in nodes)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("origin", ["option", "other tool", "one primary"])
 def test_a_map_of_few_ranges_stays_small_as_nodes_join_and_leave(cluster, origin):
     old = cluster.start(1 if origin == "one primary" else 3)
@@ -50,6 +51,7 @@ def test_a_map_of_few_ranges_stays_small_as_nodes_join_and_leave(cluster, origin
     check(staying, data)
 
 
+@pytest.mark.medium
 def test_rebalance_changes_the_placement_and_check_advises_it(cluster):
     nodes = cluster.start(3)
     admin("create", *nodes)

@@ -9,6 +9,7 @@ from support.cluster import admin, eventually
 from support.resharding import CounterLedger, check, fill, stored_keys
 
 
+@pytest.mark.medium
 def test_growing_and_shrinking_loses_no_write(cluster):
     first, second, third = cluster.start(3)
     cluster.form()
@@ -80,6 +81,7 @@ def test_asking_ends_with_a_request_that_may_wait_for_a_lease(cluster):
     assert not lease.startswith(b"-") and later.startswith(b"-MOVED")
 
 
+@pytest.mark.medium
 def test_a_redis_node_is_filled_and_drained_key_by_key(cluster):
     ours = cluster.add({"cluster-weight": 511})
     cluster.form(primaries=1)

@@ -11,6 +11,7 @@ from support.resharding import CounterLedger, add_ballast, check, fill, stored_k
 DURABLE = {"appendonly": "yes", "appendfsync": "always"}
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("victim", ["source", "target", "tool"])
 def test_a_second_run_finishes_after_a_kill(cluster, victim):
     source = cluster.add(DURABLE)

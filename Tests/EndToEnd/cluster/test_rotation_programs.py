@@ -18,6 +18,8 @@ from support.proxy import Proxy
 from support.shop import Shop
 from support.slots import SLOTS
 
+pytestmark = pytest.mark.medium
+
 
 @pytest.fixture(scope="module")
 def postgres() -> Iterator[Postgres]:

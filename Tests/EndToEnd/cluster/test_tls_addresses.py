@@ -43,6 +43,7 @@ def add(cluster, kind, directives, binary=None, cores=1):
     return node.start(), ports
 
 
+@pytest.mark.quick("coronet-both")
 @pytest.mark.parametrize("kind", ["TLS only", "both", "plain bus"])
 @pytest.mark.parametrize("binary", ["coronet", "redis8"])
 def test_every_reply_that_names_a_member(cluster, binary, kind):

@@ -33,6 +33,7 @@ def cluster_client(node):
     return redis_py.RedisCluster(node.host, node.port, ssl=True, ssl_ca_certs=own.ca, ssl_certfile=own.cert, ssl_keyfile=own.key)
 
 
+@pytest.mark.quick("epoll")
 @pytest.mark.parametrize("primary_binary, replica_binary, backend", [(OURS, OURS, "epoll"), (OURS, REDIS, "auto"), (REDIS, OURS, "auto")],
                          ids=["epoll", "redis-replica", "redis-primary"])
 def test_replication(primary_binary, replica_binary, backend):
@@ -78,6 +79,7 @@ def test_a_replica_refuses_an_untrusted_primary_until_it_is_renewed():
             eventually(lambda: replica.info("replication")["master_link_status"] == "up", "no sync")
 
 
+@pytest.mark.medium
 def test_a_cluster_shared_with_redis(cluster):
     ours, theirs, _, _, our_replica = join(
         cluster, TLSNode(both=True, cores=2), TLSNode(both=True, binary=REDIS), TLSNode(both=True),
@@ -117,6 +119,7 @@ def test_a_cluster_shared_with_redis(cluster):
         eventually(lambda: our_replica.ask("GET", key) == b"kept", "no failover")
 
 
+@pytest.mark.medium
 def test_the_admin_commands_create_and_grow_a_cluster(cluster):
     first, second, third = join(cluster, TLSNode(cores=2), TLSNode({"io-backend": "epoll"}), TLSNode())
     flags = identity().flags

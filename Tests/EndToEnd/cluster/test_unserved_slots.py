@@ -28,6 +28,7 @@ def wait_until_failed(primary, nodes):
     eventually(lambda: all("fail" in node.view()[primary.id].flags for node in nodes), "the failure is not noticed")
 
 
+@pytest.mark.quick("yes-cluster_down-coronet")
 @pytest.mark.parametrize("kind", ["coronet", "redis"])
 @pytest.mark.parametrize(("coverage", "name"), [("yes", "cluster_down"), ("no", "slots_unserved")])
 def test_a_replica_that_may_not_fail_over_is_named_with_the_command_that_helps(cluster, kind, coverage, name):
@@ -55,6 +56,7 @@ def test_a_shard_without_a_live_node_is_named(cluster):
         replica.start()
 
 
+@pytest.mark.medium
 def test_a_replica_that_is_catching_up_does_not_replace_a_primary_that_is_back(cluster):
     primary, replica, _ = shard_and_voters(cluster, {"appendonly": "yes", "appendfsync": "always"})
     replica.kill()
@@ -100,6 +102,7 @@ def test_expiries_are_no_saved_writes(cluster):
     assert replica.run("GET", kept) == b"1"
 
 
+@pytest.mark.medium
 def test_a_primary_that_has_had_no_replica_since_a_crash_is_waited_for(cluster):
     primary, replica, voters = shard_and_voters(cluster, {"appendonly": "yes", "appendfsync": "always"})
     key = next(iter(primary.keys()))
@@ -120,6 +123,7 @@ def test_a_primary_that_has_had_no_replica_since_a_crash_is_waited_for(cluster):
     assert primary.run("GET", key) == b"3"
 
 
+@pytest.mark.medium
 def test_the_wait_goes_on_while_the_primary_is_seen_to_load(cluster):
     primary, replica, voters = shard_and_voters(cluster, {**SAVES, "cluster-saved-writes-timeout": -1})
     cut_off(primary, replica)

@@ -41,6 +41,7 @@ def fill(chance, key, size, style, scored):
     return [("DEL", key), *([("ZADD" if scored else "SADD", key, *words)] if size else [])]
 
 
+@pytest.mark.quick("1core-mixed-one core", "2cores-*-two cores")
 @TAGS
 @pytest.mark.parametrize("style", ["numbers", "words", "mixed"])
 def test_set_operations(both, tags, style):
@@ -78,6 +79,7 @@ def test_sorted_set_operations(both, tags, style):
         both(*(("ZINTERCARD", *counted, "LIMIT", limit) for limit in (0, 1, 200)))
 
 
+@pytest.mark.quick("*-5", "*-100")
 @pytest.mark.parametrize("size", [5, 100, 1500])
 def test_sort_with_a_limit(both, size):
     chance = random.Random(size)
@@ -126,6 +128,7 @@ def test_a_new_key_with_many_members(both, node, style, size, repeated):
     both(("SREM", "s", *names[::3]), ("SMEMBERS", "s"), ("ZREM", "z", *names[::3]), ("ZRANGE", "z", 0, -1, "WITHSCORES"))
 
 
+@pytest.mark.quick("*-mixed")
 @pytest.mark.parametrize("style", ["numbers", "words", "mixed"])
 def test_two_keys_of_every_size(both, style):
     chance = random.Random(style)

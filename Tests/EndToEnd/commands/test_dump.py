@@ -35,6 +35,7 @@ def test_payloads_are_redis_bytes(node, redis):
         assert ours.command("DUMP", "missing") == theirs.command("DUMP", "missing")
 
 
+@pytest.mark.quick("2cores")
 def test_each_restores_what_the_other_dumped(node, redis):
     with node.connect() as ours, redis.connect() as theirs:
         for source, target in ((ours, theirs), (theirs, ours)):
@@ -157,6 +158,7 @@ def test_elements_of_every_form_survive_a_round_trip(node1, redis, count, longes
             assert ours.ask("OBJECT", "ENCODING", "new") == ours.ask("OBJECT", "ENCODING", "k")
 
 
+@pytest.mark.quick("set")
 @pytest.mark.parametrize("kind", ["set", "hash", "zset"])
 def test_a_payload_of_several_batches_is_restored_whole(node1, redis, kind):
     members = [b"%030d" % number for number in range(120_000)]
@@ -214,6 +216,7 @@ def compressed_payload(redis, kind, value):
     return payload
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("kind", "read", "copies"), [
     ("string", ("GET", "k"), 1), ("list", ("LINDEX", "k", 0), 2), ("hash", ("HGET", "k", "field"), 2),
 ])

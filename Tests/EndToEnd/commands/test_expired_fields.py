@@ -75,6 +75,7 @@ def test_writers_do_not_outrun_the_removal(start):
         advance_clocks(2 * HOUR, node)
 
 
+@pytest.mark.quick("3")
 @pytest.mark.parametrize("live", [0, 3, 2000])
 def test_the_answers_are_those_of_a_hash_without_them(start, folder, live):
     primary, model = start({"appendonly": "yes", "dir": folder}, cores=2), start(cores=1)

@@ -119,6 +119,7 @@ def test_notifications_and_watch(start):
     assert state(ours, fixed) == state(theirs, fixed)
 
 
+@pytest.mark.medium
 def test_through_the_proxy_into_a_migrating_slot(cluster):
     source, target = cluster.start(2)
     cluster.form(primaries=2)

@@ -47,6 +47,7 @@ def run_on_both(node, redis, commands):
             assert ours.ask(*command) == theirs.ask(*command), command[:4]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(2))
 def test_random_operations_during_rewrites_and_compaction(folder, redis, seed):
     chance = random.Random(seed)

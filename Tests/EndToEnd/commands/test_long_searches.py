@@ -37,6 +37,7 @@ def pile_up(chance, key):
         *(("XCLAIM", key, "g", "crashed", 0, number, "IDLE", (2 + place) * HOUR, "JUSTID") for place, number in enumerate(idle))]
 
 
+@pytest.mark.quick("1_1-alone-options0")
 @pytest.mark.parametrize(("way", "options"), [
     ("alone", ()), ("alone", ("BLOCK", 1)), ("transaction", ()), ("transaction", ("BLOCK", 1)), ("script", ())])
 @pytest.mark.parametrize("keys", [["{a}s"], ["{b}s"], ["{a}s", "{b}s"]], ids=len)

@@ -29,6 +29,7 @@ def request(chance, deadline):
         ("MSETNX", key, 1, other, 1) if chance.random() < 0.1 else ("EXISTS", key)])
 
 
+@pytest.mark.quick("*-64")
 @pytest.mark.parametrize("longest", [64, 250])
 def test_random_commands_answer_as_in_redis(start, cores, longest):
     limits = {"hash-max-listpack-value": longest, "hash-max-listpack-entries": 7}
@@ -44,6 +45,7 @@ def test_random_commands_answer_as_in_redis(start, cores, longest):
     assert_same(digest(theirs), digest(ours))
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("is_active", [0, 1])
 def test_their_fields_expire_as_those_of_a_large_hash_do(start, is_active):
     packed, trees = start({"hash-max-listpack-value": 250}, cores=2), start({"hash-max-listpack-entries": 0}, cores=2)
@@ -79,6 +81,7 @@ def test_a_hash_that_nobody_reads_goes_with_its_last_field(start, way):
     wait_for(lambda: not node.info("keyspace"))
 
 
+@pytest.mark.medium
 def test_a_session_takes_no_more_memory_than_in_redis(start):
     def bytes_each(server):
         before = int(server.info("memory")["used_memory"])

@@ -55,6 +55,7 @@ def prepare(server):
     ask(server, "XCFGSET", "s", "IDMP-DURATION", 3600, "IDMP-MAXSIZE", 10_000)
 
 
+@pytest.mark.quick("4-yes")
 @pytest.mark.parametrize("count, preamble", [(4, "yes"), (900, "yes"), (900, "no")])
 def test_every_copy_knows_the_messages(start, folder, count, preamble):
     directives = {"appendonly": "yes", "dir": folder, "aof-use-rdb-preamble": preamble, "repl-diskless-sync-delay": 0}

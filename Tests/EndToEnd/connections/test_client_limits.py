@@ -100,6 +100,7 @@ def test_many_clients_do_not_push_out_the_cache(start, cores, sent):
         assert growth() < 80 * MIB
 
 
+@pytest.mark.quick("SET")
 @pytest.mark.parametrize("form", ["SET", "MSET", "MSETNX", "EXEC", "EXEC with PING", "EXEC with PING and STRLEN"])
 def test_storing_a_large_value_takes_one_copy(start, form):
     server = start([("slowlog-log-slower-than", 0), ("receive-buffers", 64), ("huge-pages", "no")], cores=2)

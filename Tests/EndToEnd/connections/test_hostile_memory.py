@@ -42,6 +42,7 @@ CLAIMS = {
 }
 
 
+@pytest.mark.quick("2cores-a million arguments", "2cores-half a gigabyte, begun")
 @pytest.mark.parametrize("claim", CLAIMS)
 def test_claims_followed_by_silence(server, claim):
     """A thousand connections promise much and send little."""
@@ -241,6 +242,7 @@ def test_monitors_that_do_not_read(start):
         monitor.close()
 
 
+@pytest.mark.medium
 def test_who_writes_before_it_reads_takes_no_memory_from_others(start, cores):
     """Its answers are shorter than its requests: so it is served on, however many it has not read."""
     server = start(cores=cores, directives=[("maxmemory", "64mb"), ("maxmemory-policy", "allkeys-lru")])

@@ -79,6 +79,7 @@ def check_pipelines(node, protocol):
         wait_for(lambda: lent(node) == 0, "the loans to end")
 
 
+@pytest.mark.quick("default", "epoll")
 @pytest.mark.parametrize("setup", SETUPS)
 def test_pipelines_match_a_model(start, setup):
     node = start(SETUPS[setup], cores=2)
@@ -91,6 +92,7 @@ def test_pipelines_over_tls():
         check_pipelines(node, 2)
 
 
+@pytest.mark.quick("SETRANGE-auto", "FLUSHALL-epoll")
 @pytest.mark.parametrize("backend", ["auto", "epoll"])
 @pytest.mark.parametrize("write", [("SETRANGE", "big", len(HUGE) - 2, "xy"), ("SET", "big", None), ("FLUSHALL",)], ids=lambda w: w[0])
 def test_a_slow_reader_gets_the_value_as_it_was(start, backend, write):

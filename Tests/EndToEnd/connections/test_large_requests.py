@@ -74,6 +74,7 @@ def direct_bytes(node):
     return int(node.info("coronet")["ring_direct_receive_bytes"])
 
 
+@pytest.mark.quick("four cores")
 @pytest.mark.parametrize("setup", SETUPS)
 def test_values_reach_a_replica_and_survive_a_kill(start, folder, setup):
     cores, own = SETUPS[setup]
@@ -89,6 +90,7 @@ def test_values_reach_a_replica_and_survive_a_kill(start, folder, setup):
     assert wrong_keys(start(directives), values) == []
 
 
+@pytest.mark.medium
 def test_through_the_proxy(cluster):
     cluster.start(3, {"cluster-node-timeout": 15000})
     with Proxy("--cluster", cluster.form(primaries=3).nodes[0]) as proxy:

@@ -101,6 +101,7 @@ class Observer:
         return seen
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("seed", range(settings.by_tier(4, 30)))
 def test_random_requests_are_answered_like_memcached(start, seed):
     chance, history = random.Random(seed), []

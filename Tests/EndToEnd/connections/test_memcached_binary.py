@@ -61,6 +61,7 @@ def random_request(chance):
     ]), pick([None, None, None, "right", "wrong"])
 
 
+@pytest.mark.quick("node-0")
 @pytest.mark.parametrize("seed", range(settings.by_tier(1, 20)))
 def test_random_requests_are_answered_like_memcached(cache, seed):
     """Every byte is compared, except for the values of CAS tokens."""
@@ -160,6 +161,7 @@ def run(*command):
     return json.loads(done.stdout.splitlines()[-1])
 
 
+@pytest.mark.quick("node")
 def test_dalli_and_rails(cache):
     script = """
         require 'json'; require 'dalli'; require 'active_support'; require 'active_support/cache'
@@ -200,6 +202,7 @@ def test_php_and_its_sessions(cache):
     assert ask(cache, "GET", "memc.sess.key.ada") == b"visits|i:2;" and ask(cache, "TTL", "memc.sess.key.ada") > 0
 
 
+@pytest.mark.quick("node")
 @pytest.mark.parametrize("through_proxy", [False, True], ids=["node", "proxy"])
 def test_sasl_logs_in_as_an_acl_user(cluster, through_proxy):
     node = with_port(cluster.add, {"requirepass": "secret"})

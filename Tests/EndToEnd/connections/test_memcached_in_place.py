@@ -92,6 +92,7 @@ def converse(server, is_binary, seed):
     return replies, kept, counts, calls
 
 
+@pytest.mark.quick("eight cores-text")
 @pytest.mark.parametrize("is_binary", [False, True], ids=["text", "binary"])
 @pytest.mark.parametrize(("cores", "directives"), [(1, {}), (8, {}), (2, {"appendonly": "yes", "appendfsync": "always"})],
                          ids=["one core", "eight cores", "aof"])

@@ -98,6 +98,7 @@ def _assert_shared_connection_stays(server, command):
     assert [reply[:100] for reply in replies[2:]] == [TOO_LARGE, b":1\r\n", b":1\r\n"], command
 
 
+@pytest.mark.quick("2cores-hash")
 @pytest.mark.each_value_once("2cores-*")
 @pytest.mark.parametrize("group", LONG_REPLIES)
 def test_every_long_reply_stops_at_the_limit(start, cores, group):
@@ -137,6 +138,7 @@ def test_other_ways_to_a_long_reply(start, cores):
             assert growth() < 20 * MIB, call[:6]
 
 
+@pytest.mark.quick("output")
 @pytest.mark.parametrize("limit, error", [
     (LIMIT, "reply too large"), (("maxmemory-clients", "2mb"), "reply too large"), (("lua-memory-limit", "2mb"), "not enough memory"),
 ], ids=["output", "clients", "lua"])
@@ -159,6 +161,7 @@ def test_a_reply_to_a_script_stops_at_its_memory_limit(start):
             assert growth() < 12 * MIB, call[:4]
 
 
+@pytest.mark.quick("2cores-clients")
 @pytest.mark.parametrize("limit", [(LIMIT[0], ["normal", "1mb", "256kb", 1]), ("maxmemory-clients", "4mb")], ids=["output", "clients"])
 def test_a_shared_connection_is_closed_only_if_it_is_not_read(start, cores, limit):
     server = start([limit, SMALL_PAGES], cores=cores)
@@ -234,6 +237,7 @@ def test_working_memory_does_not_grow_with_the_number_of_keys(start, cores):
             assert growth() < 10 * MIB, call[0]
 
 
+@pytest.mark.medium
 def test_set_algebra_in_many_batches_equals_redis(node, redis):
     chance = random.Random(38)
     keys = ["a", "b", "c", "d", "missing"]

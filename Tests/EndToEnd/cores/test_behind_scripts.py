@@ -48,6 +48,7 @@ def is_busy(client, *command):
     return client.command(*command).startswith(b"-BUSY")
 
 
+@pytest.mark.quick("1core-GET", "2cores-GET", "2cores-transaction", "2cores-script")
 @pytest.mark.parametrize("follower", FOLLOWERS)
 def test_requests_behind_a_slow_script_of_their_client_run_after_it(start, cores, follower):
     commands, expected = zip(*FOLLOWERS[follower], strict=True)
@@ -56,6 +57,7 @@ def test_requests_behind_a_slow_script_of_their_client_run_after_it(start, cores
             assert list(map(parse, client.pipeline([("EVAL", SLOW, *keys), *commands]))) == [1, *expected], keys
 
 
+@pytest.mark.quick("1core-with the script-GET", "2cores-*-GET", "2cores-when it is busy-transaction")
 @pytest.mark.parametrize("follower", FOLLOWERS)
 @pytest.mark.parametrize("sent", ["with the script", "when it is busy"])
 def test_only_other_clients_get_busy(start, cores, sent, follower):
@@ -92,6 +94,7 @@ def invalidated(reader):
     return keys
 
 
+@pytest.mark.quick("*-OPTIN-first-MGET", "*-OPTOUT-second-GET")
 @pytest.mark.parametrize("read", READS)
 @pytest.mark.parametrize("marked", ["first", "second"])
 @pytest.mark.parametrize("mode", CACHING)
@@ -138,6 +141,7 @@ ACROSS_CORES = {
 }
 
 
+@pytest.mark.quick("1core-GET-no", "2cores-script-yes", "2cores-transaction-no")
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
 @pytest.mark.parametrize("leader", LEADERS)
 def test_keys_with_one_deadline_expire_together_while_requests_wait_for_a_script(start, cores, leader, appendonly):
@@ -166,6 +170,7 @@ ON_TWO_CORES = {
 }
 
 
+@pytest.mark.quick("MSETNX-no", "script-yes")
 @pytest.mark.parametrize("appendonly", ["no", "yes"])
 @pytest.mark.parametrize("leader", ON_TWO_CORES)
 def test_keys_with_one_deadline_expire_together_behind_a_waiting_step(start, leader, appendonly):

@@ -41,6 +41,7 @@ def draw(client, core, key=None):
     wait_for(is_there, seconds=60)
 
 
+@pytest.mark.quick("plain")
 @pytest.mark.parametrize("setup", SETUPS)
 def test_writers_roam_and_are_always_listed(start, setup):
     primary = node_with(start, **SETUPS[setup])

@@ -48,6 +48,7 @@ def count_together(node, writers=5):
         return [count for one in work for count in one.result()]
 
 
+@pytest.mark.quick("plain", "aof")
 @pytest.mark.parametrize("setup", SETUPS)
 def test_scripts_are_atomic_and_reach_a_replica(start, setup):
     primary = node_with(start, **SETUPS[setup])
@@ -111,6 +112,7 @@ def test_a_function_of_one_key_takes_no_step(start):
         assert list(client.ask("FCALL", "computed", 0, *KEYS)) == read == list(client.ask("MGET", *KEYS))
 
 
+@pytest.mark.quick("plain-2", "events-4")
 @pytest.mark.parametrize("cores", [2, CORES])
 @pytest.mark.parametrize("setup", ["plain", "aof", "events", "limits"])
 def test_scripts_with_declared_keys_are_atomic(start, setup, cores):
@@ -198,6 +200,7 @@ def test_a_long_script_is_atomic_beside_other_keys(start, folder, in_multi):
     assert_copies(primary, replica)
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("cores", [2, CORES])
 def test_commands_that_span_shards_do_the_same_in_a_script(start, cores):
     """The same random commands go to one node as they are, and to another through scripts."""

@@ -6,6 +6,8 @@ import subprocess
 import pytest
 from support.programs import require
 
+pytestmark = pytest.mark.medium
+
 MODEL = pathlib.Path(__file__).with_name("fence.pml")
 
 

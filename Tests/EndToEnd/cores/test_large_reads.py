@@ -108,6 +108,7 @@ def store(node, values):
             assert client.ask("SET", key, value) == b"OK"
 
 
+@pytest.mark.quick("mget-2cores")
 @pytest.mark.each_value_once("mget-2cores", "text-2cores", "gets_in_transaction*-2cores", "gets-2cores-one-owner")
 @pytest.mark.parametrize("layout", LAYOUTS)
 @pytest.mark.parametrize("read", [read for read in READS if read is not mget_resp3])
@@ -129,6 +130,7 @@ def test_readers_of_a_cache_that_is_two_thirds_full_evict_nothing(start, read, l
     assert all(are_right)
 
 
+@pytest.mark.quick("mget-2cores", "transaction-2cores")
 @pytest.mark.parametrize("layout", LAYOUTS)
 @pytest.mark.parametrize("form", ["mget", "transaction", "transaction that locks"])
 def test_values_are_not_copied_for_a_reply_that_is_dropped(start, form, layout):
@@ -165,6 +167,7 @@ def check_mixed_batches(node, layout, read, connect):
     wait_for(lambda: node.info("coronet")["shard_bytes_lent"] == "0", "values are still lent")
 
 
+@pytest.mark.quick("gets-2cores", "mget-2cores", "text-2cores")
 @pytest.mark.each_value_once("*-2cores")
 @pytest.mark.parametrize("layout", LAYOUTS)
 @pytest.mark.parametrize("read", READS)
@@ -172,6 +175,7 @@ def test_large_values_among_small_ones_and_misses(start, read, layout):
     check_mixed_batches(node_with(start, layout), layout, read, Connection)
 
 
+@pytest.mark.quick("mget")
 @pytest.mark.parametrize("read", READS)
 def test_large_values_among_small_ones_and_misses_over_tls(read):
     port = free_port()

@@ -26,6 +26,7 @@ def fill(client, value):
     raise AssertionError("the count does not end")
 
 
+@pytest.mark.medium
 def test_on_shards_with_holes(start):
     dice, outcomes = random.Random(1), set()
     with start(SMALL_SHARDS, cores=2).connect() as client:
@@ -46,6 +47,7 @@ def test_values_of_the_same_size_replace_those_of_a_full_shard(start):
             assert client.pipeline([mset({f"fill:{number}": "y" * 1000 for number in range(count)})]) == [b"+OK\r\n"]
 
 
+@pytest.mark.quick("7000")
 @pytest.mark.parametrize("size", [7000, 14_000])
 def test_replacing_values_and_adding_keys_in_turn_leaves_the_reserve_for_a_restart(start, size):
     # A huge page that is being prepared would end the first fill early.

@@ -64,6 +64,7 @@ def changing_commands(connection):
             yield words + ["x"] * (abs(arity) - len(words))
 
 
+@pytest.mark.quick("2cores")
 def test_nobody_runs_inside_a_transaction_with_an_administrative_command(launch):
     server, tried = launch(), set()
     with server.connect(timeout=60) as operator, observed(server, lambda other: b"name=inside" in other.ask("CLIENT", "LIST")) as seen:
@@ -95,6 +96,7 @@ ROUND_TRIPS = {
 }
 
 
+@pytest.mark.quick("2cores")
 def test_a_change_that_is_taken_back_is_never_seen(launch):
     server = launch()
     with server.connect(timeout=60) as operator:
@@ -119,6 +121,7 @@ def test_nobody_gets_in_while_a_transaction_replaces_the_password(launch):
         assert idle.ask("AUTH", "new") == b"OK"
 
 
+@pytest.mark.quick("2cores-*")
 @pytest.mark.parametrize("order", [1, -1], ids=["unpause first", "replicaof first"])
 def test_a_planned_switchover_confirms_no_paused_write(launch, order):
     old = launch(**{"repl-ping-replica-period": 3600})
@@ -161,6 +164,7 @@ def test_the_node_goes_on_however_such_a_transaction_ends(launch):
         assert other.ask("GET", "watched") == b"2"
 
 
+@pytest.mark.quick("2cores")
 def test_such_transactions_take_turns(launch):
     server = launch()
 

@@ -37,6 +37,7 @@ def exchange(pipelines):
     return {connection: [parse(reply) for reply in connection.read_many(len(commands))] for connection, commands in pipelines}
 
 
+@pytest.mark.quick("node-3", "aof-2")
 @CORE_COUNTS
 @pytest.mark.parametrize("where", ["node", "aof", "replica"])
 def test_no_reader_finds_a_later_write_without_an_earlier_one(start, count, where):
@@ -71,6 +72,7 @@ def random_writes(chance, count, client, first, length):
     return commands
 
 
+@pytest.mark.quick("node-3")
 @CORE_COUNTS
 @pytest.mark.parametrize("where", ["node", "replica"])
 def test_every_prefix_of_the_aof_has_a_prefix_of_each_connection(start, count, where):
@@ -119,6 +121,7 @@ def test_a_blocked_client_is_served_before_the_next_request_of_a_pipeline(start,
             assert [parse(reply) for reply in writer.pipeline([("SET", "{a}", 1), ("SET", "{b}", 1), *pipeline])[2:]] == expected
 
 
+@pytest.mark.medium
 @CORE_COUNTS
 def test_pipelines_steps_and_blocked_clients_never_wait_for_each_other(start, count):
     node = start(with_cores(count))
@@ -160,6 +163,7 @@ def test_a_client_does_not_subscribe_to_its_own_earlier_message(start, is_transa
         assert (parse(replies[-1])[0] if is_transaction else parse(replies[0])) == 12
 
 
+@pytest.mark.quick("3")
 @CORE_COUNTS
 def test_all_subscribers_get_one_order(start, count):
     node = start(with_cores(count))
@@ -196,6 +200,7 @@ def events_of(node, batches):
         return list(iter(lambda: parse(listener.read())[2:], [b"__keyevent@0__:end", b"end"]))
 
 
+@pytest.mark.quick("yes-3")
 @CORE_COUNTS
 @pytest.mark.parametrize("aof", ["no", "yes"])
 def test_the_events_of_a_command_or_transaction_are_those_of_one_core(start, count, aof):
@@ -240,6 +245,7 @@ def test_a_script_without_flags_may_use_any_key_of_a_cluster_node(cluster):
         assert [connection.ask("EVAL", clear, 1, "tag"), connection.ask("DBSIZE")] == [1, 0]
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("cores", [2, 4])
 def test_a_reading_transaction_may_meet_a_full_batch_behind_a_write_across_cores(start, cores):
     """A batch for one core takes 256 requests."""

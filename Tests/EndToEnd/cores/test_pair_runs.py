@@ -91,6 +91,7 @@ def comparable(command, reply):
     return sorted(value) if command[0] in UNORDERED and isinstance(value, list) else value
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("cores", [2, 4])
 def test_replies_data_replica_and_aof_equal_those_of_redis(start, oracle, cores):
     node, replica = start(with_cores(cores)), start()
@@ -146,6 +147,7 @@ def test_a_blocked_client_is_served_before_the_next_command_of_the_pipeline(star
             assert parse(waiter.read()) == [B.encode(), b"1"]
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("cores", [2, 3])
 def test_nobody_sees_half_of_a_move(start, cores):
     node, replica = start(with_cores(cores, appendonly="yes")), start()

@@ -30,6 +30,7 @@ def node_with(start, cores, **directives):
     return start({"connection-migration": "no", **directives}, cores=cores)
 
 
+@pytest.mark.quick("2cores-noeviction-plain", "2cores-noeviction-script", "2cores-allkeys-lru-plain")
 @pytest.mark.each_value_once("2cores-noeviction-*", "2cores-allkeys-lru-plain")
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize("policy", ["noeviction", "allkeys-lru"])
@@ -80,6 +81,7 @@ def test_pipelined_transactions_across_cores_stay_near_the_limit(start, growth):
 LIMITS = {"maxmemory": {"maxmemory": LIMIT // 2}, "key group": {"key-group": f"all {{ max {LIMIT // 2}"}}
 
 
+@pytest.mark.quick("2cores-SETBIT-plain-maxmemory")
 @pytest.mark.each_value_once(
     "2cores-SETBIT-plain-*", "2cores-COPY-plain-maxmemory", "2cores-BITOP-plain-key group",
     "2cores-SETBIT-script-key group", "2cores-SETBIT-transaction-maxmemory")
@@ -100,6 +102,7 @@ def test_a_cache_that_is_full_of_small_values_evicts_for_what_a_pipeline_stores(
     assert int(node.info("memory")["used_memory_peak"]) <= LIMIT // 2 + SPARE * MIB
 
 
+@pytest.mark.quick("1core-plain-maxmemory", "2cores-transaction-key group")
 @pytest.mark.parametrize("limit", LIMITS)
 @pytest.mark.parametrize("form", ["plain", "transaction"])
 def test_scripts_that_do_not_declare_their_keys_are_evicted_for(start, cores, limit, form):
@@ -112,6 +115,7 @@ def test_scripts_that_do_not_declare_their_keys_are_evicted_for(start, cores, li
     assert int(node.info("memory")["used_memory_peak"]) <= LIMIT // 2 + SPARE * MIB
 
 
+@pytest.mark.quick("COPY-maxmemory")
 @pytest.mark.parametrize("limit", LIMITS)
 @pytest.mark.parametrize("growth", ["COPY", "BITOP"])
 def test_a_result_across_cores_waits_for_the_core_that_has_the_keys_to_evict(start, limit, growth):
@@ -156,6 +160,7 @@ WRITES = {
 }
 
 
+@pytest.mark.quick("1core-DEL-plain", "2cores-DEL across cores-plain", "2cores-DEL-transaction")
 @pytest.mark.parametrize("write", WRITES)
 @pytest.mark.parametrize("removal", REMOVALS)
 def test_a_pipelined_removal_makes_room_for_the_next_write(start, cores, removal, write):

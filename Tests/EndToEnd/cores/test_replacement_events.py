@@ -25,6 +25,7 @@ def next_events(listener, count):
     return Counter((channel.decode().split(":")[1], key.decode()) for _, _, channel, key in events)
 
 
+@pytest.mark.quick("alone-2", "transaction-8", "script-2")
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("way", WAYS)
 def test_only_a_key_that_existed_is_overwritten(start, way, count):

@@ -65,6 +65,7 @@ def numbers(reply):
     return tuple(number for part in reply for number in numbers(part)) if isinstance(reply, list) else (int(reply),)
 
 
+@pytest.mark.quick("2cores-MGET")
 @pytest.mark.each_value_once("2cores-*")
 @pytest.mark.parametrize("read", COUNTER_READS)
 def test_no_two_reads_of_counters_contradict_each_other(clients, read):
@@ -78,6 +79,7 @@ def test_no_two_reads_of_counters_contradict_each_other(clients, read):
     assert sum(max(states)) == ROUNDS * CLIENTS * DEPTH
 
 
+@pytest.mark.quick("2cores-EXISTS")
 @pytest.mark.parametrize("read", PRESENCE_READS)
 def test_no_two_reads_disagree_on_which_key_came_first(clients, read):
     """Two clients each create one of two keys and then look for both. At least one of them must find both."""

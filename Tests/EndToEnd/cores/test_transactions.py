@@ -113,6 +113,7 @@ def test_default_pipelines_of_a_library(start, cores):
     assert client.get("b") == b"y"
 
 
+@pytest.mark.quick("2cores")
 def test_watched_counters_lose_nothing(start, cores):
     """Read, add, write: whoever was overtaken does it again."""
     server = start(cores=cores)
@@ -148,6 +149,7 @@ def test_who_watches_and_goes_disturbs_nobody(start, cores):
         assert replies[-1] == b"*1\r\n+OK\r\n"
 
 
+@pytest.mark.quick("2cores")
 def test_nobody_sees_half_of_one(start, cores):
     """Money moves between accounts of both cores in every way; the sum is always the same."""
     server = start(cores=cores)
@@ -230,6 +232,7 @@ def test_who_kills_itself_in_a_transaction_hears_nothing_of_the_rest(start, core
         assert other.ask("GET", KEYS[1]) == b"1"
 
 
+@pytest.mark.quick("2cores-*")
 @pytest.mark.parametrize("inside", [["UNWATCH"], ["CLIENT", "KILL", "ID", "me", "SKIPME", "no"], ["CONFIG", "SET", "proto-max-bulk-len", "1mb"],
                                     ["RANDOMKEY"], ["SCAN", "0"], ["INFO"], ["CLIENT", "PAUSE", "100"], ["SWAPDB", "0", "1"]])
 def test_no_command_keeps_the_keys(start, cores, inside):
@@ -297,6 +300,7 @@ def test_time_stands_where_each_core_executes_its_own(node):
         client.ask("FLUSHALL")
 
 
+@pytest.mark.quick("each core its own")
 @pytest.mark.parametrize("first", ["STRLEN x", "SELECT 0"], ids=["each core its own", "by the connection"])
 def test_what_is_watched_has_expired_for_all_of_it_or_not_at_all(start, first):
     """One core looks at it at once, another is busy for longer than it lives."""

@@ -92,6 +92,7 @@ def test_it_can_be_switched_off(start):
     server.wait_for_log("Memory compacted in ")
 
 
+@pytest.mark.medium
 def test_an_idle_node_gives_back_what_was_freed(start, cores):
     server = start(cores=cores)
     with server.connect(timeout=30) as connection:

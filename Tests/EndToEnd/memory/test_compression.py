@@ -88,6 +88,7 @@ COMMANDS = [
 ]
 
 
+@pytest.mark.quick("0-1", "900-3")
 @pytest.mark.parametrize(("size", "count"), [(0, 1), (900, 1), (900, 3), (MB, 2)])
 def test_commands_reply_and_write_as_without_it(start, size, count):
     directives = with_cores(count, **{"huge-pages": "no"})
@@ -197,6 +198,7 @@ def full(start):
     return node, directives, values
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("cores", [2, pytest.param(1, marks=pytest.mark.long)])
 def test_data_that_fitted_fits_on_a_replica_and_after_a_restart(start, full, cores):
     node, directives, values = full
@@ -213,6 +215,7 @@ def test_data_that_fitted_fits_on_a_replica_and_after_a_restart(start, full, cor
         assert_holds(redis, values)
 
 
+@pytest.mark.medium
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("source", ["snapshot", "AOF", "primary"])
 @pytest.mark.parametrize("cores, count, size", [(1, 4000, 2000), (2, 4000, 2000), (1, 400, 30_000), (2, 400, 30_000)])
@@ -231,6 +234,7 @@ def test_a_fast_load_stays_under_a_small_limit(start, source, cores, count, size
     assert number(copy, "used_memory_peak") <= 4 * MB
 
 
+@pytest.mark.medium
 def test_turning_it_off_at_the_limit_loses_nothing(full):
     node, _, values = full
     ask(node, "CONFIG", "SET", "value-compression-idle", 0)
@@ -242,6 +246,7 @@ def test_turning_it_off_at_the_limit_loses_nothing(full):
     assert number(node, "evicted_keys") == 0 and number(node, "used_memory") <= 10 * MB
 
 
+@pytest.mark.medium
 def test_reading_large_values_costs_no_key(start):
     node = start(with_cores(8, **AT_ONCE, **{"value-compression-max-size": "1mb", "maxmemory": 48 * MB}))
     text = b"".join(value if isinstance(value, bytes) else value.encode() for value in records(1500).values())[:1_000_000]
@@ -262,6 +267,7 @@ def test_a_node_that_is_really_full_refuses_writes(start):
     assert replies[0] == b"OK" and replies[-1].startswith("OOM")
 
 
+@pytest.mark.medium
 def test_eviction_keeps_more_keys(start):
     node, values = start({**AT_ONCE, "maxmemory": 4 * MB, "maxmemory-policy": "allkeys-lru"}, cores=2), records(14_000)
     keys = list(values)

@@ -39,6 +39,7 @@ def _write(connection, numbers, size: int = 1000, *options) -> list:
     return refused
 
 
+@pytest.mark.quick("2cores-allkeys-lru", "2cores-allkeys-s3fifo")
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", ALLKEYS)
 def test_writes_go_on_at_the_limit(start, cores, policy):
@@ -60,6 +61,7 @@ def test_writes_go_on_at_the_limit(start, cores, policy):
         assert server.info("stats")["evicted_keys"] == "0"
 
 
+@pytest.mark.quick("2cores-volatile-lru", "2cores-volatile-ttl")
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", VOLATILE)
 def test_only_keys_that_expire_go(start, cores, policy):
@@ -95,6 +97,7 @@ def test_the_least_recently_used_go(start):
         assert kept > 1_150, f"{kept} of 1200 that were in use"
 
 
+@pytest.mark.medium
 def test_a_scan_does_not_flush_the_hot_set(start):
     server = start()
     with server.connect(timeout=30) as connection:
@@ -111,6 +114,7 @@ def test_a_scan_does_not_flush_the_hot_set(start):
         assert kept > 4_800, f"{kept} of 5000 hot keys"
 
 
+@pytest.mark.medium
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("policy", ["allkeys-lfu", "allkeys-s3fifo"])
 def test_a_restart_keeps_the_hot_set(start, cores, policy):
@@ -131,6 +135,7 @@ def test_a_restart_keeps_the_hot_set(start, cores, policy):
         assert kept > 950, f"{kept} of 1000 hot keys"
 
 
+@pytest.mark.medium
 def test_the_policy_changes_at_run_time(start, cores):
     """Every policy after every other, at the limit, with the figures of OBJECT that belong to it."""
     server = start(cores=cores)
@@ -416,6 +421,7 @@ def test_an_empty_node_remembers_nothing_of_what_has_gone(start):
             assert time.monotonic() - began < 2
 
 
+@pytest.mark.medium
 def test_writes_wait_for_the_core_that_holds_the_data(start):
     """All keys lie on one core when the limit falls; writes to the other one find nothing to evict there."""
     server = start({"maxmemory": "100mb", "maxmemory-policy": "allkeys-lru"}, cores=2)
@@ -428,6 +434,7 @@ def test_writes_wait_for_the_core_that_holds_the_data(start):
             assert connection.ask("SET", f"small{number}", "v") == b"OK"
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("core", [0, 1])
 def test_a_large_value_counts_once_while_it_arrives(start, core):
     server = start({"maxmemory": "100mb", "maxmemory-policy": "allkeys-lru", "core-ports": "yes"}, cores=2)

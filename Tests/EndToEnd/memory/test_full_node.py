@@ -65,6 +65,7 @@ def test_the_table_has_every_command(start):
     assert named == set(known)
 
 
+@pytest.mark.quick("coronet-alone")
 @pytest.mark.parametrize("way", WAYS)
 @pytest.mark.parametrize("peer", ["coronet", "redis8"])
 def test_what_adds_data_is_refused_and_the_rest_runs(start, peer, way):

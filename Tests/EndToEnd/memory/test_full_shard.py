@@ -21,6 +21,7 @@ FORMS = {
 }
 
 
+@pytest.mark.quick("alone")
 @pytest.mark.parametrize("form", FORMS)
 def test_values_from_another_core_evict_older_keys(start, form):
     server = start(LIMITS, cores=2)
@@ -56,6 +57,7 @@ def _store(connection, command, size, total):
     wait_for(store_the_rest, f"the shard makes no room for {size} bytes", seconds=40, every=0.02)
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("seed", range(2))
 def test_values_of_a_new_size_replace_the_old_ones(start, seed):
     server = start(LIMITS, cores=1)
@@ -88,6 +90,7 @@ def test_no_key_goes_for_a_value_that_may_never_fit(start):
         assert int(server.info("stats")["evicted_keys"]) == 0
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(settings.by_tier(1, 8)))
 def test_four_times_the_share_holds_any_change_of_sizes(start, seed):
     server = start({**LIMITS, "maxmemory": "32mb", "shard-reserve": "128mb"}, cores=1)
@@ -99,6 +102,7 @@ def test_four_times_the_share_holds_any_change_of_sizes(start, seed):
                 assert set(connection.pipeline(writes)) == {b"+OK\r\n"}
 
 
+@pytest.mark.quick("10805")
 @pytest.mark.parametrize("size", [8000, *random.Random(1).sample(range(2000, 60_000), settings.by_tier(1, 8))])
 def test_refusals_end_after_the_values_have_grown(start, size):
     server = start(LIMITS, cores=1)
@@ -113,6 +117,7 @@ def test_refusals_end_after_the_values_have_grown(start, size):
         wait_for(takes_all, "writes are still refused", seconds=60)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("size", [41_508, *random.Random(2).sample(range(15_000, 45_000), settings.by_tier(1, 12))])
 def test_a_refusal_makes_room_for_many_writes(start, size):
     server = start(LIMITS, cores=1)
@@ -136,6 +141,7 @@ def test_a_refusal_makes_room_for_many_writes(start, size):
         assert int(server.info("memory")["used_memory"]) > 7 * MIB
 
 
+@pytest.mark.medium
 def test_large_values_replace_small_ones_at_the_tightest_default(start):
     server = start({**LIMITS, "maxmemory": "128mb", "shard-reserve": "240mb"}, cores=1)
     chance, names = random.Random(1), (f"page:{number}" for number in range(10**9))

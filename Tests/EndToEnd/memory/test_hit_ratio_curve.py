@@ -2,6 +2,8 @@
 
 import random
 
+import pytest
+
 from support.replication import ask, follow
 from support.routing import Client
 from support.waiting import wait_for
@@ -57,6 +59,7 @@ def test_evenly_read_keys_hit_in_proportion_to_the_memory(start):
         assert "too little traffic" in client.ask("MEMORY", "CURVE")
 
 
+@pytest.mark.medium
 def test_a_curve_that_begins_on_a_full_cache_waits_until_the_larger_sizes_have_filled(start):
     """The keys take twice the memory, so four times the memory would hold them all."""
     def read_some():

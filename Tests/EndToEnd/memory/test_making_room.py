@@ -81,6 +81,7 @@ def restore(start, source, directives, _):
 
 
 # In the quick tier each way meets compression, which has to keep up with it.
+@pytest.mark.quick("restart-group-yes-noeviction-2")
 @pytest.mark.each_value_once(
     "restart-group-yes-noeviction-2", "replay-group-yes-allkeys-lru-8", "full_sync-group-yes-noeviction-1",
     "stream-group-yes-allkeys-lru-2", "restore-maxmemory-yes-allkeys-lru-2", "slot move-maxmemory-yes-allkeys-lru-1",
@@ -112,6 +113,7 @@ def test_what_fitted_fits_however_it_arrives(start, cluster, folder, way, limit,
     assert number(target, "evicted_keys") == 0
 
 
+@pytest.mark.medium
 def test_a_backup_fits_where_its_data_fitted(cluster, folder):
     directives = {"value-compression": "yes", "maxmemory-policy": "allkeys-lru"}
     node = cluster.start(1, directives)[0]
@@ -124,6 +126,7 @@ def test_a_backup_fits_where_its_data_fitted(cluster, folder):
     assert (ask(node, "DBSIZE"), number(node, "evicted_keys")) == (len(VALUES), 0)
 
 
+@pytest.mark.medium
 def test_a_tool_says_that_its_move_has_evicted_keys(cluster):
     source = cluster.start(1)[0]
     cluster.form(primaries=1)
@@ -133,6 +136,7 @@ def test_a_tool_says_that_its_move_has_evicted_keys(cluster):
     assert "have evicted" in admin("remove", source.endpoint, "--yes")
 
 
+@pytest.mark.medium
 def test_a_tool_says_that_it_cannot_tell_whether_keys_were_evicted(cluster):
     source = cluster.start(1)[0]
     cluster.form(primaries=1)
@@ -142,6 +146,7 @@ def test_a_tool_says_that_it_cannot_tell_whether_keys_were_evicted(cluster):
     assert "cannot tell whether" in admin("remove", source.endpoint, "--yes")
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("count", [1, 2, 8])
 def test_a_value_that_can_never_fit_its_group_costs_no_key(start, count):
     node = start(with_cores(count, **{"key-group": "pages page: max 2mb", "maxmemory-policy": "allkeys-lru"}))
@@ -182,6 +187,7 @@ def test_the_largest_value_does_not_go_for_its_own_size(start, cores):
         assert {client.ask("EXISTS", "large") for _ in range(200)} == {1}
 
 
+@pytest.mark.medium
 def test_rare_keys_among_reserved_ones_are_found(start):
     node = start({"maxmemory": "24mb", "maxmemory-policy": "allkeys-lru", "key-group": "sessions session: reserved 17mb"})
     run_all(node, [("MSET", *[word for n in range(first, first + 100) for word in (f"session:{n}", "v" * 36)])
@@ -201,6 +207,7 @@ def test_a_collection_that_outgrows_its_group_goes_first(start, cores, source):
         assert ask(node, "DBSIZE") == 1500
 
 
+@pytest.mark.medium
 def test_a_group_that_is_a_little_above_its_max_moves_to_an_equal_node(cluster):
     source = cluster.start(1, {"key-group": "orders order:"})[0]
     cluster.form(primaries=1)
@@ -217,6 +224,7 @@ def test_a_node_whose_groups_pay_for_their_writes_is_not_reported_full(start):
     assert "condition_memory_full" not in node.info("health")
 
 
+@pytest.mark.quick("3145728-2")
 @pytest.mark.each_value_once("3145728-[12]")
 @pytest.mark.parametrize("count", [1, 2, 8])
 @pytest.mark.parametrize("size", [100_000, 3 * MB])
@@ -229,6 +237,7 @@ def test_a_large_write_waits_for_compression_as_a_small_one_does(start, count, s
     assert run_all(node, [("GET", key) for key in VALUES]) == list(VALUES.values())
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("count", [1, 2])
 def test_reads_do_not_fill_a_group_because_another_one_evicts(start, count):
     node = start(with_cores(count, **{

@@ -77,6 +77,7 @@ def _send(server, client, commands):
     wait_for(lambda: figures() != before)
 
 
+@pytest.mark.quick("patterns", "long watched keys", "MULTI")
 @pytest.mark.parametrize("kind", [*HELD_BY_CLIENTS, *HELD_BY_THE_NODE])
 def test_counted_growth_agrees_with_resident_growth(start, kind):
     server = start({"huge-pages": "no", "receive-buffers": 16}, cores=2)
@@ -93,6 +94,7 @@ def test_counted_growth_agrees_with_resident_growth(start, kind):
     wait_for(lambda: _used(server) - used < 2 * MIB, "the memory was not given back")
 
 
+@pytest.mark.quick("patterns", "long watched keys", "MULTI")
 @pytest.mark.parametrize("kind", HELD_BY_CLIENTS)
 def test_maxmemory_clients_covers_it(start, kind):
     server = start({"maxmemory-clients": "1mb"}, cores=2)
@@ -105,6 +107,7 @@ def test_maxmemory_clients_covers_it(start, kind):
         assert bystander.command("PING") == b"+PONG\r\n"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("owners", [(0,), (1,), (0, 1)], ids=str)
 def test_a_blocking_request_is_held_once_while_it_waits_for_a_script(start, owners):
     server = start({"huge-pages": "no", "receive-buffers": 16, "busy-reply-threshold": 3_600_000, "connection-migration": "no"}, cores=2)
@@ -206,6 +209,7 @@ FLOODS = {
 }
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("flood", "count", "size"), [
     *[(flood, 8000, 1500) for flood in FLOODS],
     pytest.param("DEL", 200_000, 10, marks=pytest.mark.long),
@@ -227,6 +231,7 @@ def test_tombstones_do_not_push_out_the_cache(start, flood, count, size):
         assert client.command("SET", "m:last", 1) == b"+OK\r\n"
 
 
+@pytest.mark.medium
 def test_deleted_values_stay_deleted_when_their_tombstones_exceed_the_share(start):
     ports = [free_port(run=3), free_port(run=3)]
     limits = {"maxmemory": "16mb", "maxmemory_policy": "allkeys-lru", "region_prefix": "m:"}

@@ -54,6 +54,7 @@ def test_the_same_transactions_are_refused(start, cores):
             assert ours.pipeline(requests) == theirs.pipeline(requests), requests[5:]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("command", [("HEXPIRE", 1000), ("HGETEX", "EX", 1000)], ids=lambda command: command[0])
 def test_deadlines_of_fields_are_set_on_a_full_node_and_take_a_few_bytes_each(start, cores, command):
     server = start({"maxmemory": "4mb"}, cores=cores)

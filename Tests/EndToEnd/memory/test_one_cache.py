@@ -32,6 +32,7 @@ def let_a_second_pass(connection):
     wait_for(lambda: connection.ask("TIME")[0] != began)
 
 
+@pytest.mark.quick("allkeys-lru-2")
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lrm", "allkeys-lfu", "allkeys-s3fifo", "volatile-lru", "volatile-ttl"])
@@ -46,6 +47,7 @@ def test_an_idle_core_makes_room_for_a_busy_one(start, policy, count):
         assert len(connection.ask("KEYS", f"{tags[-1]}*")) > 7600
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("count", [2, 8])
 def test_a_large_key_in_use_stays(start, count):
     server, tags = many_cores(start, count, "allkeys-lfu")
@@ -83,6 +85,7 @@ def assert_unharmed(server):
     assert ask(server, "EXISTS", "huge", *range(8000)) == 8000
 
 
+@pytest.mark.quick("2cores-SET", "2cores-MSET", "2cores-a transaction")
 @pytest.mark.each_value_once("2cores-*")
 @pytest.mark.parametrize("way", TOO_LARGE)
 def test_a_value_that_can_never_fit_is_refused(start, cores, way):
@@ -106,6 +109,7 @@ def test_several_of_them_arrive_at_once(start):
     assert_unharmed(server)
 
 
+@pytest.mark.quick("text")
 @pytest.mark.parametrize(("header", "ending", "refusal"), [
     (b"set huge 0 0 %d\r\n" % len(HUGE), b"\r\n", b"SERVER_ERROR"),
     (b"ms huge %d\r\n" % len(HUGE), b"\r\n", b"SERVER_ERROR"),

@@ -34,6 +34,7 @@ def leave_room(node, room, is_group):
     return most
 
 
+@pytest.mark.quick("group-transaction-2")
 @pytest.mark.each_value_once("group-pipeline-2", "group-transaction-2", "node-long transaction-2", "group-script-8")
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("form", RENAMES)
@@ -56,6 +57,7 @@ def test_renaming_under_a_limit_evicts_nothing(start, is_group, form, count):
     wait_for(lambda: groups(node)["pages"]["bytes"] <= most)
 
 
+@pytest.mark.quick("node-RENAME-transaction-2")
 @pytest.mark.each_value_once("node-RENAME-transaction-2", "group-RENAME-script-2", "node-RPOPLPUSH-script-8")
 @pytest.mark.parametrize("count", [2, 8])
 @pytest.mark.parametrize("name, form", [("RENAME", "transaction"), ("RENAME", "script"), ("RPOPLPUSH", "script")])
@@ -75,6 +77,7 @@ def test_many_values_that_move_at_once_evict_nothing(start, is_group, name, form
     assert ask(node, "DBSIZE") == 200
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("count", [2, 8])
 def test_commands_keep_their_order_around_the_rename_of_a_large_value(start, count):
     """Such a rename leaves the borrowed shards to their owners. A node of one core without a limit is the model."""

@@ -66,6 +66,7 @@ def assert_follows(server, before, peak, tables=0):
     wait_for(lambda: server.rss() <= most, f"resident memory stays above {most >> 20} MiB; it was {peak >> 20}", seconds=60)
 
 
+@pytest.mark.quick("strings")
 @pytest.mark.parametrize("kind", [kind if kind in QUICK else pytest.param(kind, marks=pytest.mark.long) for kind in DATA])
 def test_data(start, kind):
     store, remove = DATA[kind]
@@ -120,6 +121,7 @@ def test_what_lies_beside_the_data(start, kind, role):
         assert_follows(server, before, peak)
 
 
+@pytest.mark.medium
 def test_writes_that_waited_for_a_replica(start):
     primary, replica = start({"client-output-buffer-limit": "replica 256mb 0 0"}, cores=2), start()
     follow(replica, primary)
@@ -193,6 +195,7 @@ SIDE_TABLES = {
 }
 
 
+@pytest.mark.quick("leases")
 @pytest.mark.parametrize("table", SIDE_TABLES)
 def test_a_side_table_keeps_to_its_share(start, table):
     setup, command = SIDE_TABLES[table]
@@ -205,6 +208,7 @@ def test_a_side_table_keeps_to_its_share(start, table):
         assert connection.ask("DBSIZE") == 12_001 and int(server.info("memory")["used_memory"]) < 14 * MIB
 
 
+@pytest.mark.medium
 def test_scripts_that_every_core_has_compiled_keep_to_their_share(start):
     server = start({"maxmemory": "32mb", "maxmemory-policy": "allkeys-lru", "cpus": "0-7", "cpu-pinning": "no"})
     with server.connect(timeout=60) as connection:
@@ -215,6 +219,7 @@ def test_scripts_that_every_core_has_compiled_keep_to_their_share(start):
         assert int(server.info("memory")["used_memory"]) < 30 * MIB and connection.ask("DBSIZE") == 18_000
 
 
+@pytest.mark.quick("1048576")
 @pytest.mark.parametrize("size", [MIB, 20 * MIB])
 def test_what_scripts_have_worked_with_costs_no_keys(start, size):
     server = start({"maxmemory": "32mb", "maxmemory-policy": "allkeys-lru", "cpus": "0-7", "cpu-pinning": "no"})
@@ -228,6 +233,7 @@ def test_what_scripts_have_worked_with_costs_no_keys(start, size):
         assert connection.ask("DBSIZE") == 24_000
 
 
+@pytest.mark.medium
 def test_many_cores_prepare_no_more_pages_than_few(start):
     node = start(with_cores(32, **{"io-backend": "epoll", "huge-pages": "yes"}))
     before = node.rss()
@@ -236,6 +242,7 @@ def test_many_cores_prepare_no_more_pages_than_few(start):
     assert node.peak_rss() - before < 2 * COUNT * len(VALUE)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("protocol", ["resp", "memcached"])
 @pytest.mark.parametrize("count", [2, 8])
 def test_many_writers_of_large_values_stay_within_a_third_above_the_limit(start, count, protocol):

@@ -14,6 +14,7 @@ REQUESTS = {
 }
 
 
+@pytest.mark.quick("computed key-maxmemory", "script in a transaction-key-group")
 @pytest.mark.parametrize("setting", [("maxmemory", "{}"), ("key-group", "pages page: max {}")], ids=lambda setting: setting[0])
 @pytest.mark.parametrize("requests", REQUESTS)
 def test_a_script_does_not_wait_for_the_excess_of_a_lowered_limit(start, setting, requests):

@@ -33,6 +33,7 @@ def empty(request):
                 connection.command("FLUSHALL")
 
 
+@pytest.mark.quick("coronet-1-resp2", "coronet-16-resp3")
 @pytest.mark.parametrize("protocol", ["resp2", "resp3"])
 @pytest.mark.parametrize("pipeline", [1, 16])
 def test_the_usual_mix(server, protocol, pipeline):
@@ -44,6 +45,7 @@ def test_the_usual_mix(server, protocol, pipeline):
     assert result["bytesSent"] > 30 * result["operations"]
 
 
+@pytest.mark.quick("coronet")
 def test_every_command_verified(server):
     mix = "get=40,set=20,mget=10,incr=10,del=5,setex=15"
     for seed, protocol in ((1, "resp2"), (2, "resp3")):
@@ -158,6 +160,7 @@ def test_the_shape_of_the_json(server, tmp_path):
     assert options - {"json", "quiet", "version", "help"} <= set(result["config"]) | {"no"}
 
 
+@pytest.mark.medium
 def test_unix_sockets(start, tmp_path):
     for name, binary in (("coronet", settings.CORONET), ("redis", settings.REDIS)):
         path = tmp_path / f"{name}.sock"
@@ -170,6 +173,7 @@ def test_unix_sockets(start, tmp_path):
         good(bench(1, "--socket", server.unix, *SHORT, "--protocol", "memcached", "--populate", "--pipeline", 4))
 
 
+@pytest.mark.quick("stale")
 @pytest.mark.parametrize("lie", ["stale", "foreign", "lost", "torn"])
 def test_a_wrong_server_is_found_out(lie):
     first = {}

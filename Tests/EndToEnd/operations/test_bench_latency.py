@@ -72,6 +72,7 @@ def assert_the_stall_counts(report):
     assert outside["latencyMicros"]["max"] / 1e6 > longest - outside["leftOutShare"] * report["elapsedSeconds"] - 0.1
 
 
+@pytest.mark.quick("sleep-real-time coronet")
 @pytest.mark.each_value_once("*-real-time coronet")
 @needs_probe
 @pytest.mark.parametrize("server_kind", ["coronet", "real-time coronet", "redis"])
@@ -82,6 +83,7 @@ def test_a_stall_of_the_server_is_not_left_out(start, server_kind, stall):
     assert_the_stall_counts(report_around(server, lambda _: ask(server, *stall)))
 
 
+@pytest.mark.medium
 @needs_probe
 @pytest.mark.skipif(not faulty_disk.is_possible(), reason="needs FUSE")
 def test_a_blocked_write_is_not_left_out(start, folder):
@@ -159,6 +161,7 @@ def target(request, start):
         yield (start(cores=1, **({"binary": settings.REDIS} if request.param == "redis" else {})).port,)
 
 
+@pytest.mark.quick("coronet")
 def test_a_wide_bound_holds_up_to_the_peak(target):
     result = bench(*target, *TRIALS, "--populate", "--p99-under", "30s", seconds=300)
     assert result.code == 0, result.errors
@@ -171,6 +174,7 @@ def test_a_wide_bound_holds_up_to_the_peak(target):
     assert "Highest rate with a p99 under" in result.errors
 
 
+@pytest.mark.medium
 def test_no_rate_keeps_an_impossible_bound(node1):
     result = bench(node1.port, *TRIALS, "--p99-under", "1us", "--rate", 4000)
     assert result.code == 2 and result.json["all"]["operationsPerSecond"] is None
@@ -182,6 +186,7 @@ def test_no_rate_keeps_an_impossible_bound(node1):
         assert rates[-1] <= 4000 and rates == pytest.approx([rates[-1] / 2**times for times in range(5, -1, -1)], rel=0.02)
 
 
+@pytest.mark.medium
 def test_a_rate_that_the_server_cannot_deliver_fails_under_any_bound():
     def slowly(words, right):
         # Not a wait: under the server's lock, it caps the rate at 1,000 a second.
@@ -193,6 +198,7 @@ def test_a_rate_that_the_server_cannot_deliver_fails_under_any_bound():
     assert result.code == 0 and result.json["all"]["operationsPerSecond"] <= result.json["peakPerSecond"] <= 1000
 
 
+@pytest.mark.medium
 def test_fast_errors_do_not_count_as_replies():
     with FakeServer(lambda words, right: b"-OOM full\r\n" if words[0] == b"SET" else right) as fake:
         result = bench(fake.port, *TRIALS, "--mix", "get=3,set=1", "--p99-under", "30s", "--rate", 3200, "--duration", 1)

@@ -84,6 +84,7 @@ def test_all_tools_show_the_same_conditions(cluster):
     admin("check", well.endpoint, "--strict")
 
 
+@pytest.mark.medium
 def test_a_shard_that_dies_and_whose_replica_returns_empty(cluster):
     port = Port()
     lost, seed, _, replica = cluster.add(cores=1), cluster.add({"metrics-port": port.number}, cores=1), *cluster.start(2, cores=1)
@@ -196,6 +197,7 @@ def test_a_directory_that_has_gone(start, tmp_path):
     reports(node, "directory_unusable", 0)
 
 
+@pytest.mark.quick("noeviction")
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
 def test_memory_that_writes_have_filled(start, policy):
     node = start({"maxmemory": "4mb", "maxmemory-policy": policy}, cores=2)
@@ -317,6 +319,7 @@ def test_settings_and_users_that_differ_from_their_files():
         assert "secrets" not in str(node.info("health"))
 
 
+@pytest.mark.quick("maxmemory-*")
 @pytest.mark.parametrize("name, included, changed", [
     ("maxmemory", "1000000000", "0"), ("save", "900 1", "60 5"), ("save", "900 1", ""), ("stampede-prefix", "a:", "b:"),
     ("masterauth", "old", "new"),

@@ -63,6 +63,7 @@ def test_all_cores_fall_back_if_one_has_no_ring(start, tmp_path):
         assert node.info("coronet")["ring_wakes_failed"] == "0"
 
 
+@pytest.mark.quick("aof-container")
 @pytest.mark.each_value_once
 @pytest.mark.parametrize("prefix", [[], CONTAINER, CONTAINER + without("epoll_pwait2")], ids=["host", "container", "old-container"])
 @pytest.mark.parametrize("persistence", [{"appendonly": "yes", "appendfsync": "always"}, {"rdb-direct-min-size": 1}], ids=["aof", "rdb"])

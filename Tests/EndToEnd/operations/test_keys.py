@@ -5,6 +5,8 @@ import re
 import subprocess
 import uuid
 
+import pytest
+
 from support import settings
 from support.records import records
 from support.replication import ask, with_cores
@@ -25,6 +27,7 @@ def rows(text):
     return {prefix: (float(share), int(count), float(lasting)) for prefix, share, count, lasting in found}
 
 
+@pytest.mark.medium
 def test_it_weighs_cores_and_databases_by_their_keys_and_counts_no_read(start):
     node = start(with_cores(4))
     assert keys(node) == "There are no keys.\n"
@@ -69,6 +72,7 @@ def test_a_user_sees_only_the_names_that_it_may_read(start):
     assert "NOPERM" in keys(node, "--user", "plain", "--password", "word", status=1)
 
 
+@pytest.mark.medium
 def test_it_foresees_what_compression_saves(start):
     node = start({"value-compression-idle": 0}, cores=2)
     with Client(node) as client:

@@ -21,6 +21,7 @@ def log(tmp_path):
     return tmp_path / "traffic.log"
 
 
+@pytest.mark.quick("redis8-resp3")
 @pytest.mark.parametrize(("name", "protocol"), [("redis", "resp2"), ("redis8", "resp3"), ("valkey9", "resp2"), ("coronet", "resp3")])
 def test_random_traffic_gets_the_same_replies_and_leaves_the_same_data(start, oracle, log, tmp_path, name, protocol):
     source = start({"unixsocket": tmp_path / "s", "bind": ["127.0.0.1", "-::1"]}, binary=SOURCES[name](), cores=2)
@@ -42,6 +43,7 @@ def test_random_traffic_gets_the_same_replies_and_leaves_the_same_data(start, or
         assert_same_keys(source, server)
 
 
+@pytest.mark.quick("2cores-max")
 @pytest.mark.parametrize("speed", ["max", 1, 50.5])
 def test_each_client_keeps_its_order_and_database(redis, node, log, speed):
     with recorded(redis, log), contextlib.ExitStack() as stack:

@@ -41,6 +41,7 @@ def test_differences_are_listed_by_command_with_their_first_line(compare, log):
     assert result["replay"]["compared"] == 7
 
 
+@pytest.mark.quick("*-resp3")
 @pytest.mark.parametrize("protocol", ["resp2", "resp3"])
 @pytest.mark.parametrize(("line", "ours", "theirs"), [
     ("GET k", 'SET k ""', "PING"),

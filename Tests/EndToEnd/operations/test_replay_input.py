@@ -85,6 +85,7 @@ def test_a_pipe_is_replayed_as_it_comes(node1, log):
     assert pushed(node1) == [b"one", b"two\r\n", b"three"]
 
 
+@pytest.mark.medium
 def test_a_line_beyond_the_limit_is_skipped(node1, log):
     _, one, two, *_ = log.read_bytes().splitlines(keepends=True)
     with piped(node1) as process:
@@ -107,6 +108,7 @@ def test_a_terminal_shows_progress_and_an_interrupt_gives_the_report(node1, log)
         assert json.loads(process.stdout.read())["commands"]["rpush"]["operations"] == 3
 
 
+@pytest.mark.medium
 def test_memory_does_not_grow_with_the_recording(redis, node1, tmp_path):
     """Each round has 20,000 requests, in 3 MB, from 1,000 clients that no earlier round had."""
     _, store, count, _ = record(redis, tmp_path / "two.log", f"SET key {'v' * 200}", "INCR count").read_bytes().splitlines(keepends=True)

@@ -48,6 +48,7 @@ def test_pipelined_reports_share_their_round_trips_between_cores(node8, command)
     assert core_messages(node8) - before < CALLS * CORES / 4
 
 
+@pytest.mark.quick("INFO", "CLUSTER SLOTS", "SLOWLOG LEN")
 @pytest.mark.parametrize("command", [
     "INFO", "INFO everything", "MEMORY STATS", "SLOWLOG LEN", "LATENCY LATEST", "CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES",
     "CLUSTER INFO", "CLUSTER MYID", "CLUSTER COUNTKEYSINSLOT 20", "CONFIG GET maxmemory", "DBSIZE", "ROLE",

@@ -347,6 +347,7 @@ def runs(request: pytest.FixtureRequest) -> Iterator[dict[str, Future[None]]]:
         yield {name: pool.submit(run, name) for name in names}
 
 
+@pytest.mark.quick("replica_by_password", "proxy_by_password")
 @pytest.mark.parametrize("name", CASES)
 def test_a_refusal_costs_little_and_ends_with_its_cause(runs: dict[str, Future[None]], name: str) -> None:
     runs[name].result()

@@ -98,6 +98,7 @@ def test_unread_replies_are_not_overwritten_by_later_ones(start):
         assert [client.read() for client in slow] == [b"$200000\r\n" + value + b"\r\n" for value in values]
 
 
+@pytest.mark.medium
 @needs_zero_copy
 def test_replies_of_changing_sizes_beside_snapshots(start):
     """Values are replaced and their pages given back right after they were sent."""

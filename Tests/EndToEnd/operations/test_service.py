@@ -92,6 +92,7 @@ def test_a_manager_that_reads_nothing_keeps_nobody_waiting(manager, cores):
         server.kill()
 
 
+@pytest.mark.medium
 def test_ready_means_that_the_data_is_there(manager, folder):
     server = Server(cores=2, directives={"dir": folder}).start()
     with server.connect(timeout=30) as connection:

@@ -23,6 +23,7 @@ from support.waiting import wait_for
 ROUNDS = settings.by_tier(4, 50)
 
 
+@pytest.mark.quick("2-always")
 @pytest.mark.each_value_once("2-always", "2-everysec")
 @pytest.mark.parametrize("policy", ["always", "everysec", "no"])
 @pytest.mark.parametrize("cores", [1, 2])
@@ -154,6 +155,7 @@ def test_switched_on_and_off_at_run_time(folder):
     server.stop()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("cores", [1, 2])
 def test_what_was_evicted_stays_away(folder, cores):
     server = start_in(folder, cores, maxmemory="8mb", maxmemory_policy="allkeys-lru")

@@ -42,6 +42,7 @@ def write_until_killed(server):
     return acknowledged
 
 
+@pytest.mark.quick("always")
 @pytest.mark.parametrize("policy", ["always", "everysec"])
 def test_kill_under_load(folder, policy):
     server = start_in(folder, appendfsync=policy)

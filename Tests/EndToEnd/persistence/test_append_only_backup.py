@@ -12,6 +12,7 @@ from support.append_log import client, start_in, start_redis_in, wait_for_rewrit
 from support.waiting import wait_for
 
 
+@pytest.mark.quick("everysec-yes")
 @pytest.mark.parametrize("background", ["no", "yes"])
 @pytest.mark.parametrize("policy", ["always", "everysec"])
 def test_a_copy_that_is_read_between_writes_loads_with_all_that_came_before(folder, policy, background):
@@ -48,6 +49,7 @@ def test_a_copy_that_is_read_between_writes_loads_with_all_that_came_before(fold
     server.stop()
 
 
+@pytest.mark.quick("FLUSHALL")
 @pytest.mark.parametrize("mistake", ["FLUSHALL", "FLUSHDB"])
 def test_the_steps_of_the_manual_undo_a_flush_most_of_an_hour_later(folder, mistake):
     server = start_in(folder, auto_aof_rewrite_min_size="1mb", auto_aof_rewrite_percentage=0)

@@ -308,6 +308,7 @@ def test_a_log_that_cannot_begin_elsewhere_leaves_the_node_where_it_was(folder, 
     server.stop()
 
 
+@pytest.mark.medium
 def test_what_others_set_stays_when_a_log_cannot_begin(folder):
     (folder / "appendonlydir").write_text("no folder")
     server = start_in(folder, cores=2, appendonly="no")

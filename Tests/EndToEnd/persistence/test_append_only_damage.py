@@ -28,6 +28,7 @@ def copy_of(whole, folder):
     return copy
 
 
+@pytest.mark.medium
 def test_cut_at_every_byte_of_the_last_three_records(folder):
     """A record is there if its checksum is: before that nobody has been told of it."""
     (folder / "whole").mkdir()
@@ -65,6 +66,7 @@ def test_a_torn_tail_is_refused_when_told_so_and_repaired_by_check(folder):
     server.stop()
 
 
+@pytest.mark.quick("room-40", "zeros-0")
 @pytest.mark.parametrize("lost", [0, 40])
 @pytest.mark.parametrize("filler", [b"#" * 63 + b"\n", bytes(64)], ids=["room", "zeros"])
 def test_what_a_torn_tail_has_lost_is_counted_without_the_room_behind_it(folder, filler, lost):
@@ -187,6 +189,7 @@ def starts_from(folder):
     return found
 
 
+@pytest.mark.medium
 def test_random_flips_in_a_log_are_refused_or_harmless(folder):
     """With checksums a flipped byte is found, whatever it hits; never a crash, never other data. What looks like a torn end
     is cut: then whole records are missing at the end, and nothing else is."""
@@ -217,6 +220,7 @@ def test_random_flips_in_a_log_are_refused_or_harmless(folder):
     assert refused >= rounds * settings.by_tier(0.6, 0.9)
 
 
+@pytest.mark.medium
 def test_random_flips_in_a_snapshot_are_refused_or_harmless(folder):
     chance = seeded()
     (folder / "whole").mkdir()

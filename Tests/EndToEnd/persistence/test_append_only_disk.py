@@ -26,6 +26,7 @@ def disk(tmp_path):
         yield disk
 
 
+@pytest.mark.quick("fdatasync-*")
 @pytest.mark.parametrize("method, step", [("fdatasync", "fdatasync of"), ("o_dsync", "a write with O_DSYNC to")])
 def test_a_failed_sync_under_always_ends_the_node_with_the_reason(disk, method, step):
     server = start_in(disk.path, cores=2, appendfsync="always", aof_commit_method=method)
@@ -83,6 +84,7 @@ def test_a_stop_waits_for_a_slow_disk(disk):
     assert b"#SYNCED:" in last_increment(disk.back).read_bytes()
 
 
+@pytest.mark.quick("CONFIG SET*")
 @pytest.mark.parametrize("words", ["BGREWRITEAOF", "CONFIG SET appendonly yes"])
 def test_a_file_that_cannot_be_opened_is_tried_again(disk, words):
     """The log goes on in another file, which is there: writes are refused until it can be opened."""

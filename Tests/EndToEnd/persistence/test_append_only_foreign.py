@@ -74,6 +74,7 @@ def test_half_a_batch_is_none_of_redis(folder, is_first):
     ours.stop()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("is_torn", [False, True])
 def test_a_log_of_old_that_begins_with_a_snapshot(folder, is_torn):
     """One file, as Redis 5 and 6 leave after a rewrite: a snapshot, then commands, perhaps cut off."""
@@ -134,6 +135,7 @@ def test_what_would_be_lost_is_not_passed_over(folder):
     assert "damaged" not in found.stdout
 
 
+@pytest.mark.quick("record0-*")
 @pytest.mark.parametrize("record, name", [
     (("MSETLATER", 1, "k", "w"), "unknown command 'MSETLATER'"),
     (("SET", "k", "w", "IFLATER", "v"), "'SET' with options that this version does not know"),

@@ -195,6 +195,7 @@ LATER = {
 }
 
 
+@pytest.mark.quick("nothing")
 @pytest.mark.parametrize("later", LATER)
 def test_half_of_a_rename_over_two_cores(folder, later):
     """Where what it has stored is lost, the value stays under its old name, also for later starts and for redis-server; what was

@@ -56,6 +56,7 @@ def check_config(folder, appendonly, *more):
     return run("node", "--dir", folder, "--port", free_port(), "--cpus", 0, "--appendonly", appendonly, *more, "--check-config")
 
 
+@pytest.mark.quick("sound commands", "a command that fails", "a sound snapshot", "a repeated member")
 @pytest.mark.parametrize("name", FILES)
 def test_the_checks_agree_with_a_start(folder, name):
     (kind, content), cause = FILES[name]

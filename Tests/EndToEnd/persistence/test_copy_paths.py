@@ -440,6 +440,7 @@ def rows():
     return [pytest.param(name, marks=[] if name in QUICK else [pytest.mark.long]) for name in sorted(names)]
 
 
+@pytest.mark.quick("active_region-*", "aof-small-*", "slot_move-small-*", "sync-small-written", "sync-alone:hash-*", "sync-alone:string-*")
 @pytest.mark.parametrize("row", rows())
 def test_the_copy_is_whole(row, cluster):
     name, size, mode = row.split("-")

@@ -26,6 +26,7 @@ def _snapshot(folder):
     return folder / "dump.rdb"
 
 
+@pytest.mark.quick("3-no empty key-between", "999-an empty key-inside")
 @pytest.mark.parametrize("torn", [b"", b"\x00\x01z\x02v"], ids=["between", "inside"])
 @pytest.mark.parametrize("empty", [b"", bytes(3)], ids=["no empty key", "an empty key"])
 @pytest.mark.parametrize("zeros", [3, 999, 3 << 20])
@@ -215,6 +216,7 @@ def test_a_log_that_is_being_written_is_not_called_damaged_without_a_word(folder
     assert note not in run_check(folder / "appendonlydir").stdout
 
 
+@pytest.mark.medium
 def test_a_long_log_is_not_read_into_memory_because_it_is_damaged(folder):
     megabyte = 1 << 20
 

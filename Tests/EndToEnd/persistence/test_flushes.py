@@ -33,6 +33,7 @@ def crash(server):
     return server.start()
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("cores", [1, 2, 8])
 def test_every_form_of_flushall_lasts(start, cores):
     server = start(with_cores(cores, **SAVING))
@@ -44,6 +45,7 @@ def test_every_form_of_flushall_lasts(start, cores):
     assert len(ask(server, "FUNCTION", "LIST")) == 1
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("seed", range(settings.by_tier(2, 20)))
 def test_random_flushes_and_crashes_leave_what_redis_has(start, seed):
     """After a crash, Redis has what it had at its last flush or save. The node may also have later writes, but no earlier ones."""
@@ -148,6 +150,7 @@ STORES = {
 }
 
 
+@pytest.mark.quick("snapshot", "aof")
 @pytest.mark.parametrize("store", STORES)
 def test_a_delayed_flush_survives_a_restart_and_runs_once(start, store):
     server = fill(with_port(start, STORES[store], cores=2))
@@ -187,6 +190,7 @@ def lose(primary, replica):
     wait_for_link(replica, "down")
 
 
+@pytest.mark.medium
 def test_a_promoted_replica_runs_an_overdue_flush_before_it_serves(start):
     for _ in range(4):
         primary = fill(with_port(start))
@@ -232,6 +236,7 @@ def test_a_flushall_that_fails_replaces_no_snapshot(start):
         assert ask(server, "FLUSHALL", "nonsense") == "ERR syntax error"
 
 
+@pytest.mark.quick("2cores-False-before")
 @pytest.mark.parametrize("joins", ["before", "after"])
 @pytest.mark.parametrize("is_cancelled", [False, True])
 def test_a_delayed_flush_survives_a_failover(start, cores, joins, is_cancelled):

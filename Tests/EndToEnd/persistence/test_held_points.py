@@ -65,6 +65,7 @@ def assert_survives_a_kill(node):
     assert ask(node, "DEBUG", "DIGEST") == digest
 
 
+@pytest.mark.quick("snapshot write-2", "aof sync-2")
 @pytest.mark.parametrize("name, count", [
     pytest.param(name, count, marks=[] if name in QUICK and count == 2 else long) for name in ROWS for count in (1, 2, 8)])
 def test_a_held_point_stops_only_what_depends_on_it(start, name, count):
@@ -129,6 +130,7 @@ def test_a_point_that_fails_is_named_and_recovers(start, name, error):
     assert_survives_a_kill(node)
 
 
+@pytest.mark.medium
 def test_writes_wait_for_a_stalled_snapshot_in_bounded_memory_until_it_is_cancelled(start):
     node = start({"rdbcompression": "no", "huge-pages": "no"}, cores=2)
     fill(node, 1500, size=100_000)
@@ -149,6 +151,7 @@ def test_writes_wait_for_a_stalled_snapshot_in_bounded_memory_until_it_is_cancel
     assert ask(node, "SAVE") == b"OK"
 
 
+@pytest.mark.quick("snapshot-write")
 @pytest.mark.parametrize("point", ["snapshot-write", "snapshot-rename"])
 def test_a_stop_waits_for_its_snapshot_unless_it_is_to_save_nothing(start, point):
     node = start({"save": "3600 1000000"}, cores=2)
@@ -209,6 +212,7 @@ def test_a_start_can_be_held_in_its_load(start, directives):
     wait_for(lambda: ask(node, "DEBUG", "DIGEST") == digest and node.info("persistence")["loading"] == "0")
 
 
+@pytest.mark.quick("full-sync-0-None")
 @pytest.mark.parametrize("point, side, error", [
     ("full-sync", 0, None), ("snapshot-slice", 0, None), ("load", 1, None), ("load", 1, "EIO"), ("spool", 1, None)])
 def test_a_full_sync_that_is_held_or_fails_leaves_the_primary_alone(start, point, side, error):
@@ -307,6 +311,7 @@ def test_a_node_is_not_ready_while_shutdown_waits_for_its_snapshot(start):
     wait_for(lambda: Port(port).request("/readyz").text.startswith("ok"))
 
 
+@pytest.mark.quick("0-crash")
 @pytest.mark.parametrize("bad, how", [(0, "hand-over"), (1, "hand-over"), (0, "crash"), (1, "crash")])
 def test_the_replica_with_the_good_disk_takes_over(cluster, bad, how):
     directives = {**AOF, "cluster-allow-replica-migration": "no", "repl-ping-replica-period": 3600}

@@ -70,6 +70,7 @@ def check(path, *options):
     return subprocess.run([settings.CORONET, "check", "rdb", path, *options], capture_output=True, text=True, timeout=120)
 
 
+@pytest.mark.quick("coronet")
 @pytest.mark.parametrize("source", ["coronet", "redis"])
 def test_a_full_sync_may_end_with_any_type(start, source):
     primary = start(NO_DELAY, binary=settings.REDIS) if source == "redis" else start()
@@ -84,6 +85,7 @@ def test_a_full_sync_may_end_with_any_type(start, source):
             ask(server, "FLUSHALL")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("source", ["coronet", "redis7", *(pytest.param(name, marks=pytest.mark.long) for name in ("redis8", "valkey9"))])
 def test_every_load_mode_takes_large_keys(start, source):
     if source == "coronet":
@@ -102,6 +104,7 @@ def test_every_load_mode_takes_large_keys(start, source):
         wait_for(lambda replica=replica: not list(replica.directory.glob("temp-*")))
 
 
+@pytest.mark.medium
 def test_redis_follows_large_keys_that_are_written(start):
     primary = start(with_cores(3))
     add(primary, PLAIN_KINDS)
@@ -128,6 +131,7 @@ def receive(connection, count):
         count -= received
 
 
+@pytest.mark.medium
 def test_a_snapshot_does_not_count_against_the_output_limit(start):
     primary = start({"client-output-buffer-limit": ["replica", "2mb", 0, 0], "rdbcompression": "no"})
     value = bytes(1 << 20)
@@ -157,6 +161,7 @@ def test_writers_do_not_wait_for_a_replica_that_stops_inside_a_large_key(start):
     assert ask(primary, "SAVE") == b"OK"
 
 
+@pytest.mark.quick("0")
 @pytest.mark.parametrize("direct", ["0", "1gb"])
 def test_a_snapshot_file_holds_large_keys_as_they_were(start, folder, direct):
     node = start(with_cores(3, **{"rdb-direct-min-size": direct}))
@@ -175,6 +180,7 @@ def test_a_snapshot_file_holds_large_keys_as_they_were(start, folder, direct):
         assert state(server) == wanted
 
 
+@pytest.mark.quick("APPEND")
 @pytest.mark.parametrize("write", [
     ("SETBIT", "large", 123_456_789, 1), ("BITFIELD", "large", "SET", "i64", 8 * 4096 * 7000 - 9, -1), ("APPEND", "large", "more"),
     ("SETRANGE", "large", 30_000_000, "x" * 10_000), ("PEXPIREAT", "large", FAR), ("SET", "large", "short"), ("DEL", "large"),
@@ -194,6 +200,7 @@ def test_a_write_does_not_copy_a_string_that_is_being_saved(start, write):
     assert [ask(node, command, "large") for command in ("STRLEN", "BITCOUNT", "TTL")] == [40_000_003, 12, -1]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 def test_an_aof_base_holds_large_keys(folder, preamble):
     server = start_in(folder, aof_use_rdb_preamble=preamble, auto_aof_rewrite_percentage=0)

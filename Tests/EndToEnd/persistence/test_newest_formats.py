@@ -193,6 +193,7 @@ def test_expired_keys_are_passed_over(start, folder):
     assert contents(start({"dir": folder}, cores=2)) == {(0, b"stays"): (b"v", -1)}
 
 
+@pytest.mark.medium
 def test_many_keys_and_large_ones(start, folder):
     """The file is read in several pieces, and some keys are larger than a piece."""
     names = [b"%06d" % number for number in range(70_000)]
@@ -321,6 +322,7 @@ def bad_file(name):
     return rdb(head, select(0), entry(b"before", plain(b"v")), entry(b"bad", value))
 
 
+@pytest.mark.quick("too few values", "a repeated name", "an unknown format of names")
 @pytest.mark.parametrize("name", BAD_FILES)
 def test_a_bad_file_is_refused_by_the_node_and_by_check_alike(folder, name):
     log = refusal(folder, bad_file(name))
@@ -375,6 +377,7 @@ def test_a_small_file_does_not_unfold_beyond_the_shards(folder):
     assert_little_memory(folder, "shard-reserve")
 
 
+@pytest.mark.medium
 def test_a_small_file_of_templates_does_not_fill_the_memory(folder):
     """12 MB that stand for 1 GB of names, which no key uses. Loading the file and refusing it are both right."""
     name = string(b"n" * 1_000_000)
@@ -468,6 +471,7 @@ def test_a_later_version_is_named_with_the_newest_that_is_read(folder, signature
         assert f" {newest}" in line.partition(f"version {version}")[2]
 
 
+@pytest.mark.quick("path hash")
 @pytest.mark.parametrize("data", [
     rdb(select(0), entry(b"paths", PATHS), entry(b"after", plain(b"v")), signature=b"VALKEY081"),
     rdb(template(0, [b"n" * 1_000_000]), select(0), *(entry(b"k%d" % number, by_id(SINGLE_BY_ID, 0, [b"v"])) for number in range(400))),
@@ -479,6 +483,7 @@ def test_a_whole_file_that_cannot_be_loaded_is_not_repaired(folder, data):
     assert (folder / "dump.rdb").read_bytes() == data
 
 
+@pytest.mark.medium
 def test_a_payload_is_refused_before_its_names_are_unpacked(start):
     node = start({"maxmemory": "20mb"})
     names = [bytes([number]) * 1_000_000 for number in range(200)]

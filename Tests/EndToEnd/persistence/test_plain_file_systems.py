@@ -52,6 +52,7 @@ def save_rewrite_and_restart(start, folder, rules, directives, **options):
         server.stop()
 
 
+@pytest.mark.quick("smb-auto-cached", "no-direct-write-auto-direct")
 @needs_fuse
 @pytest.mark.each_value_once("no-direct-write-*-direct", "no-direct-open-*-direct", "no-direct-file-*-direct", "all-*-direct")
 @pytest.mark.parametrize("direct_from", [1, "1gb"], ids=["direct", "cached"])
@@ -106,6 +107,7 @@ def test_a_disk_that_was_broken_or_full_keeps_the_last_file_and_the_fast_way(sta
     assert "are written in order" not in server.whole_log()
 
 
+@pytest.mark.medium
 @needs_fuse
 def test_redis_keeps_its_data(start, folder):
     """It renames an AOF that it has open."""

@@ -117,6 +117,7 @@ def state(server):
     return found
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("number", range(settings.scaled(1, 40)))
 def test_random_states_survive_every_copy(number):
     seed = settings.seed() + number

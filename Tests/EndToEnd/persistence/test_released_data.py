@@ -98,6 +98,7 @@ def typed_contents(server):
     return found
 
 
+@pytest.mark.quick("*2cores")
 @CORE_COUNTS
 @pytest.mark.parametrize("files", ["rdb", "aof"])
 def test_every_type_loads_and_can_be_saved_again(folder, every_type, start, files, count):
@@ -133,6 +134,7 @@ def released_ports():
         yield
 
 
+@pytest.mark.quick("*2cores")
 @CORE_COUNTS
 def test_a_cluster_comes_back(folder, every_type, cluster, count):
     expected = every_type["cluster"]

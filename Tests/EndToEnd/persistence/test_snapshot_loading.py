@@ -71,6 +71,7 @@ def test_a_reload_beside_calls_over_several_shards(is_whole):
         server.kill() if not is_whole else server.stop()
 
 
+@pytest.mark.quick("other1-2")
 @pytest.mark.each_value_once
 @CORES
 @pytest.mark.parametrize("other", [("SAVE",), ("DEBUG", "RELOAD")])
@@ -130,6 +131,7 @@ def test_a_file_without_permission_names_the_permission(tmp_path):
     assert "permission denied for the user that runs this node" in text and f"Let that user read {file}" in text
 
 
+@pytest.mark.quick("flip-2", "cut-1")
 @pytest.mark.each_value_once
 @CORES
 @pytest.mark.parametrize("damage", ["cut", "flip", "sum", "tail", "type"])

@@ -26,6 +26,7 @@ def wait_until_gone(server):
     assert process.wait(20) == 0
 
 
+@pytest.mark.quick("yes-0-2", "no-1gb-2")
 @CORES
 @DIRECT
 @pytest.mark.parametrize("compression", ["yes", "no"])
@@ -161,6 +162,7 @@ def test_a_second_bgsave_is_refused(cores):
         assert int(info(node)["current_save_keys_total"]) > 0
 
 
+@pytest.mark.quick("0-2")
 @pytest.mark.each_value_once("*-2")
 @CORES
 @DIRECT
@@ -232,6 +234,7 @@ def test_flushes_and_swaps_during_a_snapshot(cores):
         assert call(node, "DBSIZE") == 1
 
 
+@pytest.mark.quick("0-2")
 @CORES
 @DIRECT
 def test_kill_during_bgsave_leaves_the_old_file(cores, direct):

@@ -89,6 +89,7 @@ def test_on_a_node(application, start, folder):
     check(application, start(cores=2), folder)
 
 
+@pytest.mark.quick("redis-py-cache", "php-sessions")
 @pytest.mark.parametrize("application", CASES)
 def test_through_the_proxy(application, nodes, folder):
     with Proxy("--cluster", nodes[0], *application.flags) as proxy:

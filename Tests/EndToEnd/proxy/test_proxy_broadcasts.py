@@ -64,6 +64,7 @@ def test_a_pipeline_passes_a_busy_shard_in_order(proxy, nodes):
             script.read()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("names_them", [False, True])
 def test_very_many_channels(proxy, nodes, names_them):
     channels = [f"user:{number}" for number in range(settings.by_tier(20_000, 1_000_000))]

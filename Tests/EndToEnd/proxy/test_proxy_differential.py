@@ -248,6 +248,7 @@ class Scene:
             eventually(lambda: all(proxy.info("proxy")["proxy_slots_uncovered"] != "0" for proxy in self.proxies), "no failure is seen")
 
 
+@pytest.mark.quick("1")
 @pytest.mark.parametrize("seed", [1, 2, *(pytest.param(seed, marks=pytest.mark.long) for seed in range(3, 23))])
 def test_two_proxies_answer_as_one_redis(cluster, start, seed):
     print("seed", seed := settings.SEED or seed)

@@ -3,6 +3,8 @@
 import itertools
 from concurrent.futures import ThreadPoolExecutor
 
+import pytest
+
 from support import settings
 from support.cluster import admin, eventually, read_all
 from support.proxy import Proxy
@@ -45,6 +47,7 @@ def test_manual_failovers_under_load_lose_and_repeat_nothing(cluster):
             cluster.settle()
 
 
+@pytest.mark.medium
 def test_growing_and_shrinking_under_load_is_hidden(cluster):
     seed, _ = cluster.start(2, directives := {"core-ports": "yes"})
     cluster.form(primaries=2)

@@ -71,6 +71,7 @@ ATTEMPTS = {
 }
 
 
+@pytest.mark.quick("coronet-*")
 @pytest.mark.parametrize("attempt", ATTEMPTS)
 def test_a_refused_text_never_runs(proxy, attempt):
     with log_in(proxy, "caller") as client:
@@ -183,6 +184,7 @@ def test_a_script_without_keys_reaches_the_keys_with_the_tag_of_slot_0(proxy):
     assert proxy.ask("EVAL", "return redis.call('INCR', ARGV[1])", 0, "{06S}asgi:count") == 1
 
 
+@pytest.mark.quick("0-EVAL")
 @pytest.mark.parametrize("endless", [("EVAL", ENDLESS), ("EVAL_RO", ENDLESS), ("FCALL", "spin")], ids=lambda call: call[0])
 @pytest.mark.parametrize("shard", [0, 1])
 def test_other_clients_get_busy_while_a_script_does_not_end(cluster, endless, shard):
@@ -205,6 +207,7 @@ def test_other_clients_get_busy_while_a_script_does_not_end(cluster, endless, sh
         assert caller.read() == b":1\r\n"
 
 
+@pytest.mark.quick("0-killed", "1-frozen")
 @pytest.mark.parametrize("fault", ["killed", "frozen"])
 @pytest.mark.parametrize("lost", [0, 1])
 def test_commands_without_keys_need_no_particular_shard(cluster, lost, fault):

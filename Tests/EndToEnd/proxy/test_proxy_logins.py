@@ -127,6 +127,7 @@ def test_a_read_that_waits_ends_at_reset(cluster):
         assert client.read_many(3) == [b"+OK\r\n", b"$-1\r\n", b"+RESET\r\n"]
 
 
+@pytest.mark.quick("another password")
 @pytest.mark.parametrize("trouble", ["silent", "full", "another password"])
 def test_a_login_does_not_depend_on_the_first_shard(cluster, trouble):
     first, other = cluster.start(2, {"requirepass": "secret"})

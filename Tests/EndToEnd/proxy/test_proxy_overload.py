@@ -51,6 +51,7 @@ PIPELINES = {
 }
 
 
+@pytest.mark.quick("one key-False", "transactions-True", "memcached-False")
 @pytest.mark.parametrize("resets", [False, True])
 @pytest.mark.parametrize("name", PIPELINES)
 def test_what_a_departed_client_has_sent_runs(nodes, name, resets):

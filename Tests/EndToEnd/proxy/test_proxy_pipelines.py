@@ -23,6 +23,7 @@ def calls(node, command):
     return int(node.info("commandstats").get(f"cmdstat_{command}", "calls=0,").split(",")[0].split("=")[1])
 
 
+@pytest.mark.quick("LPUSH")
 @pytest.mark.parametrize("push", [("LPUSH", "id"), ("ZADD", 1, "id"), ("XADD", "*", "job", "id")], ids=lambda push: push[0])
 def test_a_job_is_announced_only_after_its_data(pair, push):
     data, queue, other = next(pair[0].keys()), *itertools.islice(pair[1].keys(), 2)
@@ -52,6 +53,7 @@ def test_a_read_of_many_slots_is_one_command_for_each_node_even_while_a_slot_mov
         assert (client.ask("MGET", *keys), client.ask("EXISTS", *keys)) == (wanted, 100)
 
 
+@pytest.mark.medium
 def test_writes_to_one_key_keep_their_order_while_its_slot_moves(cluster, pair):
     key, (source, target) = next(pair[0].keys()), pair
     number = slot(key.encode())
@@ -117,6 +119,7 @@ def test_clients_that_have_left_a_dead_shard_make_room_for_others(pair):
             wait_for(is_admitted, "the proxy stays full")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("is_memcached", [False, True], ids=["GET", "multi-get"])
 def test_a_batch_far_above_the_clients_limit_arrives_whole(pair, is_memcached):
     keys, size = [f"chunk:{number}" for number in range(64)], 1 << 20

@@ -50,6 +50,7 @@ def new_key(node):
     return next(node.keys(f"key{next(KEY_NUMBERS)}"))
 
 
+@pytest.mark.quick("coronet-*")
 @pytest.mark.parametrize("protocol", [2, 3])
 @pytest.mark.parametrize("user", USERS)
 def test_a_script_that_imitates_its_node_runs_once(nodes, proxy, user, protocol):
@@ -124,6 +125,7 @@ def backend_ids(node):
     return [line.split()[0] for line in lines if "cmd=incr" in line]
 
 
+@pytest.mark.quick("coronet-*")
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_no_reply_breaks_a_shared_connection(nodes, proxy, protocol):
     key = new_key(nodes[0])
@@ -144,6 +146,7 @@ def test_no_reply_breaks_a_shared_connection(nodes, proxy, protocol):
         assert set(backend_ids(nodes[0])) & set(before)
 
 
+@pytest.mark.quick("coronet-*")
 @pytest.mark.parametrize("slots", [1, 8])
 def test_a_merged_reply_above_the_limit_is_never_built(nodes, proxy, slots):
     keys = [new_key(nodes[index % 2]) for index in range(slots)]
@@ -158,6 +161,7 @@ def test_a_merged_reply_above_the_limit_is_never_built(nodes, proxy, slots):
         assert proxy.peak_rss() - before < 40 << 20
 
 
+@pytest.mark.medium
 def test_scripts_run_once_through_failover_and_resharding(cluster):
     primary, _, replica = cluster.start(3, directives := {"core-ports": "yes"})
     cluster.form(primaries=2)

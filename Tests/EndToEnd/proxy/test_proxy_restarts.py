@@ -94,6 +94,7 @@ def test_clients_wait_in_the_socket_of_a_unit_and_page_views_finish(only):
         assert proxy.ask("GET", "cart") == b"2"
 
 
+@pytest.mark.quick("2")
 @pytest.mark.parametrize("queues", [["jobs"], ["jobs", "other"]], ids=len)
 def test_a_stop_loses_no_job_of_a_waiting_worker(only, queues):
     with Proxy("--cluster", only) as proxy, only.connect() as producer:

@@ -65,6 +65,7 @@ def test_a_read_only_script_runs_on_every_node(proxy, nodes):
     assert proxy.ask("EVALSHA_RO", digest(script), 1, second) == 0
 
 
+@pytest.mark.quick("False")
 @pytest.mark.parametrize("is_transaction", [False, True])
 def test_a_script_survives_a_failover_a_restart_and_a_new_node(cluster, is_transaction):
     first, second, replica = cluster.start(3)
@@ -101,6 +102,7 @@ def test_script_flush_empties_the_proxy_and_a_refused_script_is_not_kept(proxy):
     assert proxy.ask("EVALSHA", digest(COUNT), 1, "key").startswith("NOSCRIPT")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("count", "padding"), [(SCRIPTS_MAX + 100, 0), (70, 1 << 20)], ids=["count", "bytes"])
 def test_the_least_recently_used_scripts_are_dropped(proxy, nodes, count, padding):
     scripts = [f"return {number} --{'x' * padding}" for number in range(count)]
@@ -140,6 +142,7 @@ def test_a_user_that_may_only_call_scripts_finds_them_on_every_node(proxy, nodes
 LIBRARY = "#!lua name=shop\nredis.register_function('version', function() return %d end)"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("command", "reply"), [
     (("DBSIZE",), 300), (("FLUSHALL",), b"OK"), (("FUNCTION", "LOAD", "REPLACE", LIBRARY % 2), b"shop")
 ], ids=["DBSIZE", "FLUSHALL", "FUNCTION"])
@@ -163,6 +166,7 @@ def test_a_digest_may_follow_its_text_in_one_pipeline(proxy):
         assert list(map(parse, client.pipeline([("SCRIPT", "FLUSH"), *calls]))) == [b"OK"] + [1] * 21
 
 
+@pytest.mark.medium
 def test_a_function_runs_on_a_node_that_joins_later(cluster):
     [first] = cluster.start(1)
     cluster.form(primaries=1)

@@ -98,6 +98,7 @@ def test_the_password_is_read_again_at_sighup(cluster, folder):
         admin.ask("ACL", "SETUSER", "default", "nopass")
 
 
+@pytest.mark.quick("1-MGET-30")
 @pytest.mark.parametrize("clients, command, keys", [
     (1, "MGET", 30), (8, "MGET", 30), (1, "MGET", 2_400_000), (1, "SINTER", 2_400_000),
 ])

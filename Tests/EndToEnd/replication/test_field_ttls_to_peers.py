@@ -136,6 +136,7 @@ def write_files(start, kind, hashes):
     return {**FILES[kind], "dir": source.directory}, payloads
 
 
+@pytest.mark.quick("redis8-snapshot", "redis8-aof")
 @pytest.mark.parametrize("kind", FILES)
 @pytest.mark.parametrize("peer", [lambda: settings.CORONET, LAST_RELEASE, peers.redis8])
 def test_files_and_payloads_keep_them(start, peer, kind):
@@ -149,6 +150,7 @@ def test_files_and_payloads_keep_them(start, peer, kind):
                 assert client.run("HPEXPIRETIME", copy, "FIELDS", len(fields), *fields) == tuple(fields.values())
 
 
+@pytest.mark.quick("snapshot")
 @pytest.mark.parametrize("kind", FILES)
 def test_redis_7_refuses_only_the_files_that_have_them(start, kind):
     directives, _ = write_files(start, kind, {"plain": {b"field": -1}})

@@ -46,6 +46,7 @@ def held_sync(source, replica):
         yield relay
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("primary_cores, kind", [
     (1, "1 core"), (8, "2 cores"), (2, "with data"), (2, "redis7"), pytest.param(2, "2 cores", marks=long),
     pytest.param(2, "redis8", marks=long), pytest.param(2, "valkey9", marks=long), pytest.param(2, "released", marks=long),
@@ -73,6 +74,7 @@ def test_writes_beyond_the_limit_wait_on_the_disk(start, primary_cores, kind):
         assert syncs(primary) == (1, 0)
 
 
+@pytest.mark.medium
 def test_a_replica_spools_for_two_replicas_of_its_own(start):
     primary = start(cores=2)
     middle = follow(start(LIMITED, cores=2), primary)
@@ -120,6 +122,7 @@ def without_a_disk(start, folder, directives):
     return node
 
 
+@pytest.mark.medium
 def test_a_sync_without_a_disk_says_why_it_failed(start, folder):
     primary, replica = without_a_disk(start, folder, LIMITED), start(cores=2)
     overwrite(primary, 1)
@@ -149,6 +152,7 @@ def touch_all(node, count):
             wait_for(lambda: int(node.info("memory")["mem_total_replication_buffers"]) < 8 * MIB, every=0.005)
 
 
+@pytest.mark.medium
 def test_old_values_for_a_slow_backup_wait_on_the_disk(start, cores):
     node = start(LIMITED, cores=cores)
     fill(node, 2500, size=SIZE)
@@ -165,6 +169,7 @@ def test_old_values_for_a_slow_backup_wait_on_the_disk(start, cores):
     wait_for(lambda: ask(copy, "DEBUG", "DIGEST") == digest)
 
 
+@pytest.mark.medium
 def test_a_slow_backup_without_a_disk_is_dropped_and_writes_go_on(start, folder):
     node = without_a_disk(start, folder, LIMITED)
     fill(node, 1500, size=SIZE)

@@ -109,6 +109,7 @@ def test_the_table_has_every_write_command_and_option(start, version):
     assert len(docs) > 90 and not missing
 
 
+@pytest.mark.quick("8")
 @pytest.mark.parametrize("version", [7, 8, 9])
 def test_a_replica_and_a_load_of_the_aof_equal_the_peer(start, folder, version):
     table, theirs, ours = peer_writes(version), folder / "theirs", folder / "ours"
@@ -252,6 +253,7 @@ LATER = [
 ]
 
 
+@pytest.mark.quick("LATER k-*", "XGROUP LATER*", "FUNCTION LOAD*")
 @pytest.mark.parametrize("record, reason", [
     *((line, line.split()[0]) for line in LATER), ("JSON.SET k $ 1", "modules are not supported"),
     *((f"{names[0]} k 0 v", f"{kind} are not supported") for kind, names in REFUSED.items()),
@@ -296,6 +298,7 @@ def contents(server):
         return {key: (value(connection, key, int), connection.ask("PEXPIRETIME", key)) for key in connection.ask("KEYS", "*")}
 
 
+@pytest.mark.quick("9")
 @pytest.mark.parametrize("version", [8, 9])
 def test_replicas_and_aofs_follow_an_atomic_slot_migration(start, folder, version):
     source, target = primaries = peer_cluster(start, folder, version)

@@ -26,6 +26,7 @@ def has_tombstone(server, key):
     return ask(server, "HEXISTS", "__region__:{0}", key) == 1
 
 
+@pytest.mark.quick("noeviction+noeviction")
 @pytest.mark.parametrize("policies", [("noeviction",) * 2, ("volatile-lru",) * 2, ("allkeys-lru", "noeviction")], ids="+".join)
 def test_a_long_partition_loses_no_write(pair, policies):
     east, west, network = pair(

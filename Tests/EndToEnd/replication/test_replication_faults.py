@@ -119,6 +119,7 @@ def test_a_silent_primary_is_given_up(start):
         replica.wait_for_log("nothing received within repl-timeout")
 
 
+@pytest.mark.medium
 def test_large_snapshots_in_every_load_mode(start):
     primary = start({"rdbcompression": "no"}, cores=2)
     fill(primary, 90, size=1 << 20)

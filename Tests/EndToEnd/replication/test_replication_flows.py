@@ -103,6 +103,7 @@ class Relay:
             end.close()
 
 
+@pytest.mark.quick("(2, 3)")
 @pytest.mark.parametrize("counts", [(2, 2), (4, 2), (2, 3)], ids=str)
 def test_the_bytes_are_spread_even_if_one_core_writes(start, counts):
     primary, replica = linked(start, *counts)
@@ -252,6 +253,7 @@ def test_a_reader_that_sees_a_write_finds_the_earlier_ones(start):
         wait_for(read, every=0, seconds=60)
 
 
+@pytest.mark.medium
 def test_large_writes_pass_down_a_chain_with_an_aof(start):
     primary, middle = linked(start, 3, 2, replica={"appendonly": "yes"})
     last = follow(start(with_cores(3)), middle)

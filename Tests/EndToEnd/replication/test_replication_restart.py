@@ -32,6 +32,7 @@ def wait_for_aof(server):
         wait_for(lambda: server.info("persistence")["aof_rewrites"] != "0", "the AOF was not rewritten")
 
 
+@pytest.mark.quick("rdb", "aof")
 @pytest.mark.parametrize("files", FILES)
 def test_a_clean_restart_of_either_side_needs_no_full_sync(start, files):
     primary, replica = pair(start, FILES[files], FILES[files])
@@ -92,6 +93,7 @@ def test_keys_that_expire_while_the_primary_is_down_leave_its_replica_too(start)
     assert syncs(primary) == (0, 1)
 
 
+@pytest.mark.quick("rdb")
 @pytest.mark.parametrize("files", ["rdb", "aof"])
 def test_a_restored_backup_never_continues_the_stream_that_followed_it(start, files, folder):
     primary, replica = pair(start, FILES[files], FILES[files])
@@ -170,6 +172,7 @@ def test_a_replica_can_refuse_a_primary_that_restarted_from_an_older_file(start)
     assert ask(primary, "GET", "unsaved") == b"2"
 
 
+@pytest.mark.quick("rdb-rdb-stop-yes", "aof-aof-kill-no")
 @pytest.mark.parametrize(
     ("files", "replica_files", "replica_end", "per_core"),
     [

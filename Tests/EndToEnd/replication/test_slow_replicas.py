@@ -168,6 +168,7 @@ def test_a_replica_that_is_catching_up_beats_a_primary_that_restarts_empty(clust
     assert replica.run("GET", early) == b"1"
 
 
+@pytest.mark.quick("directives0-restart")
 @pytest.mark.parametrize("directives, choice", [
     (SAVES, "restart"), ({"appendonly": "yes"}, "restart"), (SAVES, "force"), ({}, "nothing saved"),
     ({**SAVES, "cluster-replica-validity-factor": 0}, "always fail over"),
@@ -219,6 +220,7 @@ def small_disk(folder, megabytes):
         subprocess.run(["umount", "--lazy", folder], check=True)
 
 
+@pytest.mark.quick("save points")
 @pytest.mark.parametrize("directives, megabytes, rounds", [
     (SAVES, 64, 1), ({}, 64, 1), ({"appendonly": "yes", "auto-aof-rewrite-percentage": 0}, 220, 3),
 ], ids=["save points", "pure cache", "aof"])
@@ -242,6 +244,7 @@ def test_spools_leave_room_for_a_snapshot_and_the_aof(start, folder, directives,
         kill(primary)
 
 
+@pytest.mark.medium
 @pytest.mark.each_value_once("*-None")
 @pytest.mark.parametrize("error", [None, "ENOSPC", "EIO"])
 @pytest.mark.parametrize("shape", ["many keys", "a large key"])
@@ -267,6 +270,7 @@ def test_clients_never_wait_for_a_spool(start, error, shape):
         assert primary.rss() - before < 160 * MIB
 
 
+@pytest.mark.medium
 def test_a_replica_with_an_aof_holds_its_backlog_once(start, cores):
     backlog = {"repl-backlog-size": "32mb"}
     primary = start(backlog, cores=cores)

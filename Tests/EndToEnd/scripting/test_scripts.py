@@ -448,6 +448,7 @@ def test_a_small_cycle_is_packed_as_in_redis(node1, redis):
     assert ask(node1, "EVAL", script, 0) == ask(redis, "EVAL", script, 0)
 
 
+@pytest.mark.quick("cmsgpack*", "return t")
 @pytest.mark.parametrize("work", [
     "cmsgpack.pack(t)", "return t", "while true do pcall(cjson.encode, t) end",
     "local s = ('x'):rep(1e7) while true do s:upper() end",
