@@ -97,6 +97,7 @@ def test_randomkey_weighs_the_cores_by_their_keys(start, count):
         assert_fair(connection)
 
 
+@pytest.mark.medium
 def test_the_proxy_weighs_the_primaries_by_their_keys(cluster):
     cluster.start(3)
     node = cluster.form(primaries=3).nodes[0]

@@ -238,6 +238,7 @@ def test_small_requests_are_served_while_uploads_wait_for_a_stalled_node(nodes, 
         assert [upload.result() for upload in uploads] == [b"OK"] * count
 
 
+@pytest.mark.medium
 def test_more_held_requests_than_a_connection_takes_are_all_answered(nodes):
     stalled, healthy = nodes
     # A read of so many keys is split by slot.

@@ -50,6 +50,7 @@ def test_a_long_partition_loses_no_write(pair, policies):
     wait_for(lambda: not has_tombstone(east, "m:{0}token"), "the tombstone stayed", seconds=60)
 
 
+@pytest.mark.medium
 def test_regions_that_are_full_of_tombstones_refuse_writes_and_recover(pair):
     east, west, network = pair(region_prefix="m:", maxmemory=LIMIT)
     drain(east, west)
@@ -169,6 +170,7 @@ def test_a_full_passive_region_takes_no_part_of_a_transaction_and_gets_room_by_d
     assert ask(west, "GET", "filler0") == ask(east, "GET", "filler0")
 
 
+@pytest.mark.medium
 def test_deletions_go_ahead_once_however_many_transactions_follow(pair):
     east, west, network = pair(PASSIVE)
     keys = [f"filler{number}" for number in range(5000)]
