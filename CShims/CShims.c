@@ -2,7 +2,6 @@
 #define _GNU_SOURCE 1
 
 #include <errno.h>
-#include <linux/mempolicy.h>
 #include <pthread.h>
 #include <sched.h>
 #include <stdint.h>
@@ -58,25 +57,6 @@ int coronet_set_slice(unsigned long long nanos) {
 }
 
 int coronet_cpu_limit(void) { return CPU_SETSIZE; }
-
-// A set of CPUs has the layout of the kernel's mask of NUMA nodes.
-static cpu_set_t node_mask(int node) {
-    cpu_set_t mask;
-    CPU_ZERO(&mask);
-    CPU_SET(node, &mask);
-    return mask;
-}
-
-int coronet_prefer_node(void *address, size_t count, int node, int moves) {
-    const cpu_set_t mask = node_mask(node);
-    const unsigned long flags = moves ? MPOL_MF_MOVE : 0;
-    return syscall(SYS_mbind, address, count, (long)MPOL_PREFERRED, &mask, sizeof(mask) * 8, flags) == 0 ? 0 : errno;
-}
-
-int coronet_prefer_node_for_this_thread(int node) {
-    const cpu_set_t mask = node_mask(node);
-    return syscall(SYS_set_mempolicy, (long)MPOL_PREFERRED, &mask, sizeof(mask) * 8) == 0 ? 0 : errno;
-}
 
 #if defined(__x86_64__)
 #include <immintrin.h>

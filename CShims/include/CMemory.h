@@ -76,8 +76,8 @@ static inline __attribute__((always_inline)) int coronet_equal_without_call(cons
     return count == 0 || (x[0] == y[0] && x[count / 2] == y[count / 2] && x[count - 1] == y[count - 1]);
 }
 
-// Why: the C library has no wrappers for these calls, and libnuma sets a policy as soon as it is loaded, for which a service's filter
-// may end the process. Each asks for pages of one NUMA node while it has any, and answers 0 or an errno value.
+// Why: libnuma is loaded on first use (numa.c). Each asks for pages of one NUMA node while it has any, and answers 0 or an errno
+// value: ELIBACC if libnuma cannot be loaded.
 /// For a range of memory. With `moves`, also for the pages that it has already.
 int coronet_prefer_node(void *address, size_t count, int node, int moves);
 /// For all that the calling thread touches first.

@@ -24,7 +24,7 @@ until grep -q 'Cluster ready' /tmp/log; do kill -0 $! || { cat /tmp/log; exit 1;
 ask 7000 'SET greeting hello' || ask 7001 'SET greeting hello'
 kill -TERM $! && wait $!
 ldd /opt/coronet/bin/coronet
-LD_LIBRARY_PATH=/opt/coronet/lib ldd /opt/coronet/lib/libpq.so.5
+LD_LIBRARY_PATH=/opt/coronet/lib ldd /opt/coronet/lib/libpq.so.5 /opt/coronet/lib/libnuma.so.1
 """
 
 

@@ -66,8 +66,9 @@ final class ThreadPlacement: Sendable {
         place("core \(index)", on: coresMayMove ? coreCPUs.filter { $0.numaNode == cpu.numaNode } : [cpu])
         let failure = settings.numa ? ThreadMemory.prefer(nodeOf: cpu) : 0
         if failure != 0, index == 0 {
+            let reason = failure == ELIBACC ? "libnuma is not installed" : errorName(failure)
             logger.notice(
-                "cannot set a NUMA policy: \(errorName(failure)); memory lies on the NUMA node of the thread that touches it first"
+                "cannot set a NUMA policy: \(reason); memory lies on the NUMA node of the thread that touches it first"
             )
         }
     }

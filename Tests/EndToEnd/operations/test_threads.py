@@ -92,6 +92,24 @@ def test_a_node_that_is_not_to_pin_sets_nothing(backend, cpus):
         assert client.ask("SAVE") == b"OK"
 
 
+@pytest.mark.parametrize(("directives", "places"), [({}, True), ({"numa": "no"}, False), ({"cpu-pinning": "no"}, False)])
+def test_libnuma_is_loaded_only_to_place_memory(start, directives, places):
+    node = start({**PINNED, **directives}, cores=1)
+    process = Path(f"/proc/{node.process.pid}")
+    assert ("libnuma.so" in (process / "maps").read_text()) == places
+    if not (process / "numa_maps").exists():
+        pytest.skip("this kernel has no NUMA policies")
+    assert (" prefer:" in (process / "numa_maps").read_text()) == places
+
+
+def test_a_node_serves_without_libnuma(start, tmp_path):
+    (tmp_path / "libnuma.so.1").write_text("not a library")
+    node = start(PINNED, cores=1, environment={"LD_LIBRARY_PATH": str(tmp_path)})
+    with node.connect() as client:
+        assert client.ask("SET", "key", "v" * 4_000_000) == b"OK"
+    assert "libnuma.so" not in Path(f"/proc/{node.process.pid}/maps").read_text()
+
+
 @pytest.fixture
 def open_folder():
     with tempfile.TemporaryDirectory() as path:

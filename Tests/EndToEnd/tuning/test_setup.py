@@ -7,7 +7,7 @@ import pytest
 
 from support.settings import ROOT
 
-COMMON = """binutils ca-certificates git libc6-dev libncurses6 libsqlite3-0 libxml2 liburing-dev liblzf-dev libzstd-dev
+COMMON = """binutils ca-certificates git libc6-dev libncurses6 libsqlite3-0 libxml2 liburing-dev libnuma-dev liblzf-dev libzstd-dev
 libcurl4-openssl-dev libssl-dev libmicrohttpd-dev liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libxxhash-dev libjemalloc2""".split()
 T64 = {"libcurl4t64": "libcurl4 (= 8.5.0-2), libcurl3 (= 8.5.0-2)"}
 SYSTEMS = {
