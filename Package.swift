@@ -34,13 +34,14 @@ func serverOnly(_ name: String, package: String) -> Target.Dependency {
 let containers = Target.Dependency.product(name: "BasicContainers", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 
-/// Enough for some features, which then compile beside Access, Configuration and Service instead of after them.
-let hooksAndBelow: [Target.Dependency] = [
-    "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "Commands", "Memcached",
-    "ReplicationProtocol", "ClusterProtocol", "Journal", "Hooks", "Links", containers, logging,
+/// What features need that run no command on a shard. They compile beside Commands instead of after it.
+let besideCommands: [Target.Dependency] = [
+    "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "CommandSpecs", "Memcached",
+    "ReplicationProtocol", "ClusterProtocol", "Journal", "Hooks", "Links", "TLS", "Access", "Configuration",
+    "Service", containers, logging,
 ]
 /// What a feature may use: the layers below it, and so neither Node nor another feature.
-let belowFeatures: [Target.Dependency] = hooksAndBelow + ["TLS", "Access", "Configuration", "Service"]
+let belowFeatures: [Target.Dependency] = besideCommands + ["Commands"]
 let features: [Target.Dependency] = [
     "Admin", "Caching", "Cluster", "Compression", "KeyGroups", "MemoryBudget", "Migration", "Persistence",
     "Placement",
@@ -178,47 +179,50 @@ let package = Package(
             "Engine/Durability", ["CShims", "CacheTables", "Keyspace", "Wire"], for: .speed,
             exclude: ["Recovery/Recovery.md"]),
         module("Engine/Memcached", ["Wire"], for: .speed),
+        module("Engine/CommandSpecs", ["CacheTables", "Wire"], for: .speed),
         module(
-            "Engine/Commands", ["CacheTables", "Durability", "Keyspace", "Memcached", "Wire"], for: .speed),
+            "Engine/Commands", ["CacheTables", "CommandSpecs", "Durability", "Keyspace", "Memcached", "Wire"],
+            for: .speed),
 
-        module("Protocols/ReplicationProtocol", ["Wire"], for: .speed),
+        // It needs no CommandSpecs. But SwiftPM would otherwise compile the protocols before the longest chain of modules, not beside it.
+        module("Protocols/ReplicationProtocol", ["CommandSpecs", "Wire"], for: .speed),
         module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"], for: .speed),
 
         module("Platform/Journal", ["Wire"], for: .speed),
         module("Platform/TLS", ["COpenSSL", "Reactor", "Wire"], for: .speed),
-        module("Platform/Access", ["COpenSSL", "Commands", "Wire"], for: .speed),
+        module("Platform/Access", ["COpenSSL", "CommandSpecs", "Wire"], for: .speed),
         module(
-            "Platform/Configuration", ["Access", "Commands", "Durability", "Keyspace", "Wire"], for: .nothing),
+            "Platform/Configuration", ["Access", "CommandSpecs", "Durability", "Keyspace", "Wire"], for: .nothing),
         module(
             "Platform/Hooks",
             [
-                "CLua", "CShims", "CacheTables", "ClusterProtocol", "Commands", "Durability", "Journal",
+                "CLua", "CShims", "CacheTables", "ClusterProtocol", "CommandSpecs", "Durability", "Journal",
                 "Keyspace", "Reactor", "Wire",
             ], for: .speed),
         module("Platform/Links", ["CShims", "ClusterProtocol", "Hooks", "Reactor", "Wire"], for: .speed),
         module(
             "Platform/Service",
-            ["CShims", "Commands", "Configuration", "Keyspace", "Reactor", "TLS", containers, logging],
+            ["CShims", "CommandSpecs", "Configuration", "Keyspace", "Reactor", "TLS", containers, logging],
             for: .speed),
 
-        module("Features/Admin", belowFeatures, for: .size),
-        module("Features/Caching", hooksAndBelow + ["Access", "Configuration"], for: .speed),
+        module("Features/Admin", besideCommands, for: .size),
+        module("Features/Caching", belowFeatures, for: .speed),
         module("Features/Cluster", belowFeatures, for: .speed),
         module(
             "Features/Compression", ["CZstd", "Configuration", "Hooks", "Keyspace", "Reactor", "Wire"],
             for: .speed),
-        module("Features/KeyGroups", belowFeatures, for: .speed),
-        module("Features/MemoryBudget", belowFeatures, for: .speed),
-        module("Features/Migration", hooksAndBelow, for: .speed),
+        module("Features/KeyGroups", besideCommands, for: .speed),
+        module("Features/MemoryBudget", besideCommands, for: .speed),
+        module("Features/Migration", belowFeatures, for: .speed),
         module("Features/Persistence", belowFeatures, for: .speed),
         module("Features/Placement", ["Hooks", "Reactor"], for: .speed),
-        module("Features/PubSub", hooksAndBelow, for: .speed),
+        module("Features/PubSub", besideCommands, for: .speed),
         module("Features/Regions", belowFeatures, for: .speed),
         module("Features/Replication", belowFeatures, for: .speed),
         module("Features/Scripting", belowFeatures + ["CLua"], for: .speed),
 
         module(
-            "Server/Buffers", ["Commands", "Hooks", "Keyspace", "Reactor", "Wire", containers], for: .speed),
+            "Server/Buffers", ["CommandSpecs", "Hooks", "Keyspace", "Reactor", "Wire", containers], for: .speed),
         module("Server/Node", belowFeatures + features + ["Buffers"], for: .eventLoop),
         module("Server/NodeControl", belowFeatures + features + ["Buffers", "Node"], for: .eventLoop),
         module(
@@ -229,7 +233,7 @@ let package = Package(
         module("Tools/Etcd", ["CCurl", "Reactor", "Wire"], for: .nothing),
         module(
             "Tools/Backup",
-            ["COpenSSL", "Commands", "Durability", "Keyspace", "Reactor", "ReplicationProtocol", "Wire"],
+            ["COpenSSL", "CommandSpecs", "Commands", "Durability", "Keyspace", "Reactor", "ReplicationProtocol", "Wire"],
             for: .size),
         module(
             "Tools/ClusterAdmin",
@@ -244,7 +248,7 @@ let package = Package(
         module(
             "Tools/Import",
             [
-                "Admin", "Backup", "ClusterAdmin", "Commands", "Configuration", "Durability", "Memcached",
+                "Admin", "Backup", "ClusterAdmin", "CommandSpecs", "Commands", "Configuration", "Durability", "Memcached",
                 "Reactor",
                 "ReplicationProtocol", "Service", "TLS", "Wire",
             ], for: .size),
@@ -252,7 +256,7 @@ let package = Package(
         module(
             "Tools/Proxy",
             [
-                "Access", "Admin", "CShims", "CacheTables", "ClusterAdmin", "Commands", "Configuration",
+                "Access", "Admin", "CShims", "CacheTables", "ClusterAdmin", "CommandSpecs", "Commands", "Configuration",
                 "Etcd",
                 "Hooks", "Keyspace", "Links",
                 "Memcached", "Monitoring",
@@ -261,7 +265,7 @@ let package = Package(
         module(
             "Tools/Bench",
             [
-                "ClusterAdmin", "Commands", "Configuration", "TLS", "Wire", "Reactor", containers,
+                "ClusterAdmin", "CommandSpecs", "Commands", "Configuration", "TLS", "Wire", "Reactor", containers,
                 serverOnly("Histogram", package: "hdrhistogram-swift"),
             ], for: .speed),
 

@@ -3,7 +3,7 @@
 enum Rules {
     /// What a feature may import: the layers below it, and so neither Node nor another feature.
     private static let belowFeatures: Set<String> = [
-        "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "Commands", "Memcached",
+        "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "CommandSpecs", "Commands", "Memcached",
         "ReplicationProtocol",
         "ClusterProtocol", "Journal", "TLS", "Access", "Configuration", "Service", "Hooks", "Links",
         "BasicContainers",
@@ -30,7 +30,8 @@ enum Rules {
         "NodeControl": belowFeatures.union(features).union(["Buffers", "Node"]),
         "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node", "NodeControl", "Persistence"]),
         "CacheTables": ["Glibc", "Synchronization", "Wire"],
-        "Commands": ["CacheTables", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
+        "CommandSpecs": ["CacheTables", "Wire"],
+        "Commands": ["CacheTables", "CommandSpecs", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
         "Durability": ["CShims", "CacheTables", "Keyspace", "Wire"],
         "Keyspace": ["CacheTables", "Glibc", "Memory", "Synchronization"],
         "Memory": ["CShims", "Glibc", "Synchronization"],
@@ -39,21 +40,21 @@ enum Rules {
         "ClusterProtocol": ["ReplicationProtocol", "Wire"],
         "Memcached": ["Wire"],
         "ReplicationProtocol": ["Wire"],
-        "Access": ["COpenSSL", "Commands", "Wire"],
+        "Access": ["COpenSSL", "CommandSpecs", "Wire"],
         "Configuration": [
-            "Access", "Commands", "Durability", "Glibc", "Keyspace", "Synchronization", "Wire",
+            "Access", "CommandSpecs", "Durability", "Glibc", "Keyspace", "Synchronization", "Wire",
         ],
         "Hooks": [
-            "CLua", "CShims", "CacheTables", "ClusterProtocol", "Commands", "Durability", "Glibc", "Journal",
+            "CLua", "CShims", "CacheTables", "ClusterProtocol", "CommandSpecs", "Durability", "Glibc", "Journal",
             "Keyspace", "Reactor", "Synchronization", "Wire",
         ],
         "Links": ["CShims", "ClusterProtocol", "Glibc", "Hooks", "Reactor", "Synchronization", "Wire"],
         "Buffers": [
-            "BasicContainers", "Commands", "Hooks", "Keyspace", "Reactor", "Synchronization", "Wire",
+            "BasicContainers", "CommandSpecs", "Hooks", "Keyspace", "Reactor", "Synchronization", "Wire",
         ],
         "Journal": ["Glibc", "Synchronization", "Wire"],
         "Service": [
-            "BasicContainers", "CShims", "Commands", "Configuration", "Glibc", "Keyspace", "Logging",
+            "BasicContainers", "CShims", "CommandSpecs", "Configuration", "Glibc", "Keyspace", "Logging",
             "Reactor", "Synchronization", "TLS",
         ],
         "TLS": ["COpenSSL", "Glibc", "Reactor", "Synchronization", "Wire"],

@@ -169,7 +169,7 @@ import Testing
 
     @Test func aCommandWithoutTest() {
         let specs = file(
-            "Sources/Engine/Commands/Table/Families/X.swift",
+            "Sources/Engine/CommandSpecs/Table/Families/X.swift",
             """
             CommandSpec(.get, "get", 2)
                 .summary("Reads.", "O(1)")
@@ -178,8 +178,8 @@ import Testing
             """)
         #expect(
             Rules.commandsAreDocumentedAndTested([specs], replies: ["# x\nGET k\n"]) == [
-                "Sources/Engine/Commands/Table/Families/X.swift: nosuch has no summary",
-                "Sources/Engine/Commands/Table/Families/X.swift: nosuch is in no table of replies and in no end-to-end test",
+                "Sources/Engine/CommandSpecs/Table/Families/X.swift: nosuch has no summary",
+                "Sources/Engine/CommandSpecs/Table/Families/X.swift: nosuch is in no table of replies and in no end-to-end test",
             ])
     }
 }

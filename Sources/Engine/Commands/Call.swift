@@ -146,3 +146,14 @@ extension Call {
         return DatabaseIndex(number: number)
     }
 }
+
+extension Call {
+    /// The arguments that are its keys.
+    package var keyIndices: KeyIndices { command.keyIndices(in: arguments) }
+}
+
+extension CommandError {
+    func write(for call: borrowing Call, reply: inout ReplyWriter) {
+        write(for: call.command, call.arguments, reply: &reply)
+    }
+}

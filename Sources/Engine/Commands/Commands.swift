@@ -1,4 +1,4 @@
-// Commands: what a data command does to one shard, and the one table that describes every command.
+// Commands: what a data command does to one shard. Whoever imports it gets the table of `CommandSpecs` too.
 //
 // DUMP and RESTORE speak the format of a snapshot, and what a command has changed is written as the append-only file has it:
 // so Durability is below this module, and knows no command.
@@ -7,10 +7,10 @@
 // code serves clients and log replay: (call, shard) -> reply bytes.
 //
 // Reading order:
-//   Table/      the command table: CommandSpec declared once per command in Table/Families/, found by name
-//               (CommandTable+Find), read per operation from a flat array (CommandTable+Profile)
 //   Call        one command on its way to a shard; Executor switches on its id
+//   Bodies/     the functions of the commands that Executor does not call directly
 //   Strings/ Bitmaps/ Keys/ Versions/   one family per folder, each command three sentences
 //   Effects/    what has become of the shard, as requests to repeat: the log's and the replicas' stream
 //   MultiKey/   commands whose data flows between keys, as gather, combine, apply
-//   Introspection/   what COMMAND answers, and HELP for every container
+
+@_exported import CommandSpecs

@@ -11,7 +11,9 @@ package enum Executor {
         let changes = shard.changes
         let place = reply.place()
         do throws(CommandError) {
-            try dispatch(call, on: &shard, reply: &reply)
+            if try !dispatch(call, on: &shard, reply: &reply) {
+                try CommandBody.execute(call, on: &shard, reply: &reply)
+            }
             if shard.eventClasses.rawValue != 0, shard.changes != changes { shard.notifyWrite(call) }
         } catch {
             // What a command wrote before it failed is not part of the answer.
@@ -35,13 +37,12 @@ package enum Executor {
         let (keepsExpired, profile) = (shard.keepsExpired, CommandTable.profile(of: call.command))
         if keepsExpired, profile.flags.contains(.write) { shard.keepsExpired = false }
         defer { shard.keepsExpired = keepsExpired }
-        if profile.hasBody {
-            return CommandBody.execute(call, on: &shard, reply: &reply, effects: &effects)
-        }
         let changes = shard.changes
         let place = reply.place()
         do throws(CommandError) {
-            try dispatch(call, on: &shard, reply: &reply)
+            guard try dispatch(call, on: &shard, reply: &reply) else {
+                return CommandBody.execute(call, on: &shard, reply: &reply, effects: &effects)
+            }
         } catch {
             reply.discard(from: place)
             return error.write(for: call, reply: &reply)
@@ -52,10 +53,11 @@ package enum Executor {
         effects.note(call, profile.propagation, on: &shard)
     }
 
+    /// False, without doing anything, for a command that has a `CommandBody`.
     @inline(__always)
     private static func dispatch(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter
-    ) throws(CommandError) {
+    ) throws(CommandError) -> Bool {
         switch call.command {
         case .get: try Strings.get(call, on: &shard, reply: &reply)
         case .set: try Strings.set(call, on: &shard, reply: &reply)
@@ -126,7 +128,8 @@ package enum Executor {
             try Keys.swapdb(call, on: &shard, reply: &reply)
             shard.wakeWaiters(of: call)
 
-        default: try CommandBody.execute(call, on: &shard, reply: &reply)
+        default: return false
         }
+        return true
     }
 }

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import Commands
+import CommandSpecs
 import Wire
 
 // Subscriptions live on the subscriber's core, so no message can follow the confirmation that ends one.

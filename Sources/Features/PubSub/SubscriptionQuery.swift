@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 /// A PUBSUB subcommand that every core with subscribers has to answer.

@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 
 /// The commands and subcommands of the command table under one numbering, as rules name them.
 package enum CommandCatalog {

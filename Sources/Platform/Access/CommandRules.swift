@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 /// Which commands a selector allows, and the rules that led there.

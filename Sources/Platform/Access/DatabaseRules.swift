@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 /// Which databases a selector allows: Valkey's `alldbs`, `resetdbs` and `db=0,1`.

@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 /// The everyday requests that a selector allows, in a form that is quick to check: it holds no references. A request that it does not

@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 // Some of our commands do more than their name and keys say: a read may take a lease, and LEASE.VOID reaches every key. A shard knows

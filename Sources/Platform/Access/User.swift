@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 /// A user and its permissions. Immutable, so any thread may hold one; a change makes a new object.

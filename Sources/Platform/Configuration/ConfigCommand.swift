@@ -1,5 +1,5 @@
 import Access
-import Commands
+import CommandSpecs
 import Wire
 
 /// CONFIG GET, SET and REWRITE as functions over values. Node finds out who asks and writes the reply.

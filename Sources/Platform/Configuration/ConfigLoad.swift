@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 
 /// From a file and a command line to a store, as Redis reads them: line by line, the later line wins, the command
 /// line comes last.

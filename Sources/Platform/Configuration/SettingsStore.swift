@@ -1,5 +1,5 @@
 import Access
-import Commands
+import CommandSpecs
 import Keyspace
 
 /// Every directive's value, as text. A plain value: copy it, change the copy, throw it away if the change fails.

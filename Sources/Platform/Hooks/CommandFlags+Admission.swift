@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 
 extension CommandFlags {
     /// The flags of work that no state refuses.

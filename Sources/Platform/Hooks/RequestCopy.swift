@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 /// A request's own copy of its bytes.

@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Wire
 
 /// What one command has cost, for the features that account for it by size, key or slot.

@@ -1,6 +1,7 @@
 import Testing
 import Wire
 
+@testable import CommandSpecs
 @testable import Commands
 
 /// Requests that are copied into the log as they came are in the form that the log gives them, whatever a parser lets pass.

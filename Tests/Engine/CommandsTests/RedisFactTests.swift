@@ -1,5 +1,6 @@
 import Testing
 
+@testable import CommandSpecs
 @testable import Commands
 
 /// The table says what redis-server 7.0.15 answers in COMMAND INFO, with the changes of 7.2, command by command:

@@ -1,6 +1,7 @@
 import Testing
 import Wire
 
+@testable import CommandSpecs
 @testable import Commands
 
 @Suite struct ShortNameTests {

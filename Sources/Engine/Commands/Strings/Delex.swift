@@ -47,25 +47,7 @@ extension Strings {
     }
 }
 
-/// How a stored string is compared with an argument.
-enum ValueComparison: Equatable, BitwiseCopyable {
-    case equal, unequal, equalDigest, unequalDigest
-
-    /// Nil for a word that names none.
-    init?(_ word: RawSpan) {
-        if word.spells("ifeq") {
-            self = .equal
-        } else if word.spells("ifne") {
-            self = .unequal
-        } else if word.spells("ifdeq") {
-            self = .equalDigest
-        } else if word.spells("ifdne") {
-            self = .unequalDigest
-        } else {
-            return nil
-        }
-    }
-
+extension ValueComparison {
     /// It holds for a key that does not exist.
     var isNegated: Bool { self == .unequal || self == .unequalDigest }
 

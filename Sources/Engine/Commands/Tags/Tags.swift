@@ -76,3 +76,16 @@ extension Shard {
         try store(value, .raw, .keep, tag: tag, tags: tags, for: call, isUsed: id != nil)
     }
 }
+
+extension EffectLog {
+    /// Writes the record of a call that has invalidated tags.
+    @inline(never) mutating func noteInvalidation(_ call: borrowing Call) {
+        guard let invalidation = TagRequest(call.command, call.arguments)?.invalidation(call.arguments) else {
+            preconditionFailure("a call that has changed a shard is well-formed")
+        }
+        begin(2 + invalidation.wordCount, in: call.database, at: call.now)
+        word("COMMAND")
+        word("INFO")
+        invalidation.writeWords(to: &writer)
+    }
+}

@@ -1,5 +1,5 @@
 import Access
-import Commands
+import CommandSpecs
 import Configuration
 import Keyspace
 import Logging

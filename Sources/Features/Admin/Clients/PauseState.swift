@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Keyspace
 
 /// CLIENT PAUSE: until when which commands wait. Lives on one core; each core holds its own copy.

@@ -1,6 +1,6 @@
 import Keyspace
 import Access
-import Commands
+import CommandSpecs
 import Configuration
 import Hooks
 import Service

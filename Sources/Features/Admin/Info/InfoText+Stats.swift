@@ -1,5 +1,5 @@
 import Access
-import Commands
+import CommandSpecs
 import Reactor
 import Service
 

@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Configuration
 import Hooks
 import Keyspace

@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Hooks
 import Keyspace
 import Reactor

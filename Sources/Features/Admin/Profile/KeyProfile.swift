@@ -1,5 +1,5 @@
 import ClusterProtocol
-import Commands
+import CommandSpecs
 import Configuration
 import Hooks
 import Keyspace

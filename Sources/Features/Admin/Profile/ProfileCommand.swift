@@ -1,6 +1,6 @@
 import Access
 import ClusterProtocol
-import Commands
+import CommandSpecs
 import Keyspace
 import Reactor
 import Synchronization

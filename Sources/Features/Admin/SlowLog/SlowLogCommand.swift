@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Configuration
 import Keyspace
 import Memcached

@@ -1,4 +1,4 @@
-import Commands
+import CommandSpecs
 import Keyspace
 import Reactor
 import Wire

@@ -1,5 +1,5 @@
 import BasicContainers
-import Commands
+import CommandSpecs
 
 /// Which row of the command statistics: a command, a subcommand, or nothing known.
 @usableFromInline @frozen package struct StatIndex: Hashable, Sendable {

@@ -1,7 +1,7 @@
 import Admin
 import CacheTables
 import ClusterProtocol
-import Commands
+import CommandSpecs
 import Hooks
 import Monitoring
 import Node

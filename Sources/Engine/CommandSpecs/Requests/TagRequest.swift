@@ -1,5 +1,4 @@
 import CacheTables
-import Keyspace
 import Wire
 
 extension CommandID {
@@ -33,7 +32,7 @@ package struct TagRequest {
         self = request
     }
 
-    init(parsing command: CommandID, _ arguments: borrowing Arguments) throws(CommandError) {
+    package init(parsing command: CommandID, _ arguments: borrowing Arguments) throws(CommandError) {
         let count = arguments.count
         if command == .tagApply {
             let start = Self.isRecord(arguments) ? 2 : 0
@@ -74,18 +73,5 @@ package struct TagRequest {
     /// What such a record says; nil for any other command.
     package static func recorded(in arguments: borrowing Arguments) -> TagInvalidation? {
         isRecord(arguments) ? TagRequest(.tagApply, arguments)?.invalidation(arguments) : nil
-    }
-}
-
-extension EffectLog {
-    /// Writes the record of a call that has invalidated tags.
-    @inline(never) mutating func noteInvalidation(_ call: borrowing Call) {
-        guard let invalidation = TagRequest(call.command, call.arguments)?.invalidation(call.arguments) else {
-            preconditionFailure("a call that has changed a shard is well-formed")
-        }
-        begin(2 + invalidation.wordCount, in: call.database, at: call.now)
-        word("COMMAND")
-        word("INFO")
-        invalidation.writeWords(to: &writer)
     }
 }

@@ -6,7 +6,7 @@ extension CommandTable {
         )
         .summary("LMOVE that waits for an element.", "O(1)")
         .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.readWrite, .insert]))
-        .runs(ListMove.run).spans(ListMove.self)
+        .route(.multiKey)
         .arguments(
             .key("source"), .key("destination", spec: 1), .oneOf("wherefrom", .word("LEFT"), .word("RIGHT")),
             .oneOf("whereto", .word("LEFT"), .word("RIGHT")), .double("timeout"))
@@ -17,7 +17,7 @@ extension CommandTable {
         )
         .summary("LMPOP that waits for an element.", "O(N) in the number of keys and of elements popped")
         .keys(.counted(at: 2, [.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .arguments(
             .double("timeout"), .integer("numkeys"), .key().multiple,
             .oneOf("where", .word("LEFT"), .word("RIGHT")), .integer("count").after("COUNT").optional)
@@ -30,7 +30,7 @@ extension CommandTable {
             "Pops the head of the first list that has one, or waits for it.", "O(N) in the number of keys"
         )
         .keys(.allButLast([.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .history(("6.0.0", "The time-out may have a fraction."))
         .arguments(.key().multiple, .double("timeout"))
 
@@ -42,7 +42,7 @@ extension CommandTable {
             "Pops the tail of the first list that has one, or waits for it.", "O(N) in the number of keys"
         )
         .keys(.allButLast([.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .history(("6.0.0", "The time-out may have a fraction."))
         .arguments(.key().multiple, .double("timeout"))
 
@@ -52,7 +52,7 @@ extension CommandTable {
         )
         .summary("RPOPLPUSH that waits for an element.", "O(1)")
         .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.readWrite, .insert]))
-        .runs(ListMove.run).spans(ListMove.self)
+        .route(.multiKey)
         .deprecated(since: "6.2.0", use: "`BLMOVE` with `RIGHT LEFT`")
         .history(("6.0.0", "The time-out may have a fraction."))
         .arguments(.key("source"), .key("destination", spec: 1), .double("timeout"))
@@ -60,7 +60,6 @@ extension CommandTable {
         CommandSpec(.lindex, "lindex", 3, [.readonly], .list, since: "1.0.0")
             .summary("Returns the element at an index.", "O(log N)")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(Lists.lindex)
             .arguments(.key(), .integer("index"))
 
         CommandSpec(.linsert, "linsert", 5, [.write, .denyOOM], .list, since: "2.2.0", propagates: .verbatim)
@@ -68,7 +67,6 @@ extension CommandTable {
                 "Inserts an element beside another one.", "O(N) in the number of elements before the pivot"
             )
             .keys(.at(1, [.readWrite, .insert]))
-            .runs(Lists.linsert)
             .arguments(
                 .key(), .oneOf("where", .word("BEFORE"), .word("AFTER")), .string("pivot"), .string("element")
             )
@@ -76,13 +74,12 @@ extension CommandTable {
         CommandSpec(.llen, "llen", 2, [.readonly, .fast], .list, since: "1.0.0")
             .summary("Counts the elements of a list.", "O(1)")
             .keys(.at(1, [.readOnly]))
-            .runs(Lists.llen)
             .arguments(.key())
 
         CommandSpec(.lmove, "lmove", 5, [.write, .denyOOM], .list, since: "6.2.0", propagates: .asRecorded)
             .summary("Moves an element from one end of a list to one end of another.", "O(1)")
             .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.readWrite, .insert]))
-            .runs(ListMove.run).spans(ListMove.self)
+            .route(.multiKey)
             .arguments(
                 .key("source"), .key("destination", spec: 1),
                 .oneOf("wherefrom", .word("LEFT"), .word("RIGHT")),
@@ -96,7 +93,7 @@ extension CommandTable {
             "O(N) in the number of keys and of elements popped"
         )
         .keys(.counted(at: 1, [.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .arguments(
             .integer("numkeys"), .key().multiple, .oneOf("where", .word("LEFT"), .word("RIGHT")),
             .integer("count").after("COUNT").optional)
@@ -106,14 +103,12 @@ extension CommandTable {
                 "Removes and returns the first elements of a list.", "O(N) in the number of elements popped"
             )
             .keys(.at(1, [.readWrite, .access, .delete]))
-            .runs(Lists.pop)
             .history(("6.2.0", "Takes a count."))
             .arguments(.key(), .integer("count").since("6.2.0").optional)
 
         CommandSpec(.lpos, "lpos", -3, [.readonly], .list, since: "6.0.6")
             .summary("Finds the indices of an element.", "O(N) in the number of elements compared")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(Lists.lpos)
             .arguments(
                 .key(), .string("element"), .integer("rank").after("RANK").optional,
                 .integer("num-matches").after("COUNT").optional, .integer("len").after("MAXLEN").optional)
@@ -123,7 +118,6 @@ extension CommandTable {
         )
         .summary("Adds elements at the head of a list.", "O(N) in the number of elements added")
         .keys(.at(1, [.readWrite, .insert]))
-        .runs(Lists.push)
         .history(("2.4.0", "Takes several elements."))
         .arguments(.key(), .string("element").multiple)
 
@@ -132,7 +126,6 @@ extension CommandTable {
         )
         .summary("Adds elements at the head of a list that exists.", "O(N) in the number of elements added")
         .keys(.at(1, [.readWrite, .insert]))
-        .runs(Lists.push)
         .history(("4.0.0", "Takes several elements."))
         .arguments(.key(), .string("element").multiple)
 
@@ -141,25 +134,21 @@ extension CommandTable {
                 "Returns the elements between two indices.", "O(log N + M), with M elements in the range"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(Lists.lrange)
             .arguments(.key(), .integer("start"), .integer("stop"))
 
         CommandSpec(.lrem, "lrem", 4, [.write], .list, since: "1.0.0", propagates: .verbatim)
             .summary("Removes occurrences of an element.", "O(N) in the number of elements compared")
             .keys(.at(1, [.readWrite, .delete]))
-            .runs(Lists.lrem)
             .arguments(.key(), .integer("count"), .string("element"))
 
         CommandSpec(.lset, "lset", 4, [.write, .denyOOM], .list, since: "1.0.0", propagates: .verbatim)
             .summary("Replaces the element at an index.", "O(log N)")
             .keys(.at(1, [.readWrite, .update]))
-            .runs(Lists.lset)
             .arguments(.key(), .integer("index"), .string("element"))
 
         CommandSpec(.ltrim, "ltrim", 4, [.write], .list, since: "1.0.0", propagates: .verbatim)
             .summary("Keeps only the elements between two indices.", "O(N) in the number of elements removed")
             .keys(.at(1, [.readWrite, .delete]))
-            .runs(Lists.ltrim)
             .arguments(.key(), .integer("start"), .integer("stop"))
 
         CommandSpec(.rpop, "rpop", -2, [.write, .fast], .list, since: "1.0.0", propagates: .verbatim)
@@ -167,7 +156,6 @@ extension CommandTable {
                 "Removes and returns the last elements of a list.", "O(N) in the number of elements popped"
             )
             .keys(.at(1, [.readWrite, .access, .delete]))
-            .runs(Lists.pop)
             .history(("6.2.0", "Takes a count."))
             .arguments(.key(), .integer("count").since("6.2.0").optional)
 
@@ -176,7 +164,7 @@ extension CommandTable {
         )
         .summary("Moves the tail of a list to the head of another.", "O(1)")
         .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.readWrite, .insert]))
-        .runs(ListMove.run).spans(ListMove.self)
+        .route(.multiKey)
         .deprecated(since: "6.2.0", use: "`LMOVE` with `RIGHT LEFT`")
         .arguments(.key("source"), .key("destination", spec: 1))
 
@@ -185,7 +173,6 @@ extension CommandTable {
         )
         .summary("Adds elements at the tail of a list.", "O(N) in the number of elements added")
         .keys(.at(1, [.readWrite, .insert]))
-        .runs(Lists.push)
         .history(("2.4.0", "Takes several elements."))
         .arguments(.key(), .string("element").multiple)
 
@@ -194,7 +181,6 @@ extension CommandTable {
         )
         .summary("Adds elements at the tail of a list that exists.", "O(N) in the number of elements added")
         .keys(.at(1, [.readWrite, .insert]))
-        .runs(Lists.push)
         .history(("4.0.0", "Takes several elements."))
         .arguments(.key(), .string("element").multiple)
     }

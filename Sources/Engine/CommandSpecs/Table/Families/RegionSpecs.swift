@@ -29,7 +29,6 @@ extension CommandTable {
         .summary("Repeats a write of the active region on a key that exists.", "As that write")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .word("CREATE").optional, .string("command"), .string("argument").multiple)
-        .runs(RegionWriter.refuse)
 
         CommandSpec(
             .regionMerge, "region.merge", 3, [.write, .denyOOM, .admin, .noScript, .noMulti], .server,
@@ -38,7 +37,6 @@ extension CommandTable {
         .summary("Merges another region's state of a key.", "O(N) in the size of the value")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .string("state"))
-        .runs(RegionWriter.refuse)
 
         CommandSpec(
             .restorePiece, "restore.piece", -3, [.write, .denyOOM, .admin, .noScript, .noMulti, .asking],
@@ -48,6 +46,5 @@ extension CommandTable {
         .summary("Receives a piece of a large key from another node.", "O(N) in the size of the piece")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .string("step"), .string("argument").multiple.optional)
-        .runsCommands(KeyReceiver.execute)
     }
 }

@@ -9,7 +9,7 @@ extension CommandTable {
             .at(1, [.readOnly, .access]), .undeclared([.readOnly, .access]),
             .option(nil, from: 2, skipping: ["BY": 1, "GET": 1], [.overwrite, .update])
         )
-        .spans(Sort.self)
+        .route(.multiKey)
         .categories([.set, .sortedSet, .list, .dangerous])
         .arguments(
             .key(), .pattern("pattern").naming(spec: 1).after("BY").optional,
@@ -21,7 +21,7 @@ extension CommandTable {
         CommandSpec(.sortRO, "sort_ro", -2, [.readonly, .movableKeys], .generic, since: "7.0.0")
             .summary("SORT without STORE, which replicas accept.", "O(N log N)")
             .keys(.at(1, [.readOnly, .access]), .undeclared([.readOnly, .access]))
-            .spans(Sort.self)
+            .route(.multiKey)
             .categories([.set, .sortedSet, .list, .dangerous])
             .arguments(
                 .key(), .pattern("pattern").naming(spec: 1).after("BY").optional,

@@ -5,14 +5,12 @@ extension CommandTable {
         )
         .summary("Adds members to a set.", "O(N) in the number of members given")
         .keys(.at(1, [.readWrite, .insert]))
-        .runs(Sets.sadd)
         .history(("2.4.0", "Takes several members."))
         .arguments(.key(), .string("member").multiple)
 
         CommandSpec(.scard, "scard", 2, [.readonly, .fast], .set, since: "1.0.0")
             .summary("Counts the members of a set.", "O(1)")
             .keys(.at(1, [.readOnly]))
-            .runs(Sets.scard)
             .arguments(.key())
 
         CommandSpec(.sdiff, "sdiff", -2, [.readonly], .set, since: "1.0.0")
@@ -21,7 +19,7 @@ extension CommandTable {
                 "O(N * M), with N members in the first key and M keys"
             )
             .keys(.from(1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .tips("nondeterministic_output_order")
             .arguments(.key().multiple)
 
@@ -30,7 +28,7 @@ extension CommandTable {
         )
         .summary("Stores the difference of sets.", "O(N * M), with N members in the first key and M keys")
         .keys(.at(1, [.overwrite, .update]), .from(2, [.readOnly, .access]))
-        .spans(SetAlgebra.self)
+        .route(.multiKey)
         .arguments(.key("destination"), .key(spec: 1).multiple)
 
         CommandSpec(.sinter, "sinter", -2, [.readonly], .set, since: "1.0.0")
@@ -39,7 +37,7 @@ extension CommandTable {
                 "O(N * M), with N members in the smallest key and M keys"
             )
             .keys(.from(1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .tips("nondeterministic_output_order")
             .arguments(.key().multiple)
 
@@ -49,7 +47,7 @@ extension CommandTable {
                 "O(N * M), with N members in the smallest key and M keys"
             )
             .keys(.counted(at: 1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .arguments(.integer("numkeys"), .key().multiple, .integer("limit").after("LIMIT").optional)
 
         CommandSpec(
@@ -59,19 +57,17 @@ extension CommandTable {
             "Stores the intersection of sets.", "O(N * M), with N members in the smallest key and M keys"
         )
         .keys(.at(1, [.overwrite, .update]), .from(2, [.readOnly, .access]))
-        .spans(SetAlgebra.self)
+        .route(.multiKey)
         .arguments(.key("destination"), .key(spec: 1).multiple)
 
         CommandSpec(.sismember, "sismember", 3, [.readonly, .fast], .set, since: "1.0.0")
             .summary("Tells whether a set has a member.", "O(log N)")
             .keys(.at(1, [.readOnly]))
-            .runs(Sets.sismember)
             .arguments(.key(), .string("member"))
 
         CommandSpec(.smembers, "smembers", 2, [.readonly], .set, since: "1.0.0")
             .summary("Returns all members of a set.", "O(N) in the number of members")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(Sets.smembers)
             .tips("nondeterministic_output_order")
             .arguments(.key())
 
@@ -81,19 +77,17 @@ extension CommandTable {
                 "O(N) in the number of members given"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(Sets.sismember)
             .arguments(.key(), .string("member").multiple)
 
         CommandSpec(.smove, "smove", 4, [.write, .fast], .set, since: "1.0.0", propagates: .verbatim)
             .summary("Moves a member from one set to another.", "O(log N)")
             .keys(.at(1, [.readWrite, .access, .delete]), .at(2, [.readWrite, .insert]))
-            .spans(SetMove.self)
+            .route(.multiKey)
             .arguments(.key("source"), .key("destination", spec: 1), .string("member"))
 
         CommandSpec(.spop, "spop", -2, [.write, .fast], .set, since: "1.0.0", propagates: .asRecorded)
             .summary("Removes and returns random members.", "O(N) in the number of members popped")
             .keys(.at(1, [.readWrite, .access, .delete]))
-            .runs(Sets.spop)
             .tips("nondeterministic_output")
             .history(("3.2.0", "Takes a count."))
             .arguments(.key(), .integer("count").since("3.2.0").optional)
@@ -101,7 +95,6 @@ extension CommandTable {
         CommandSpec(.srandmember, "srandmember", -2, [.readonly], .set, since: "1.0.0")
             .summary("Returns random members of a set.", "O(N) in the number of members returned")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(Sets.srandmember)
             .tips("nondeterministic_output")
             .history(("2.6.0", "Takes a count."))
             .arguments(.key(), .integer("count").since("2.6.0").optional)
@@ -109,7 +102,6 @@ extension CommandTable {
         CommandSpec(.srem, "srem", -3, [.write, .fast], .set, since: "1.0.0", propagates: .verbatim)
             .summary("Removes members from a set.", "O(N) in the number of members given")
             .keys(.at(1, [.readWrite, .delete]))
-            .runs(Sets.remove)
             .history(("2.4.0", "Takes several members."))
             .arguments(.key(), .string("member").multiple)
 
@@ -118,7 +110,6 @@ extension CommandTable {
                 "Walks through a set, a few members at a time.", "O(N) in the number of members asked for"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(Sets.sscan)
             .tips("nondeterministic_output")
             .arguments(
                 .key(), .integer("cursor"), .pattern("pattern").after("MATCH").optional,
@@ -127,7 +118,7 @@ extension CommandTable {
         CommandSpec(.sunion, "sunion", -2, [.readonly], .set, since: "1.0.0")
             .summary("Returns the members of any of the sets.", "O(N) in the number of members of all keys")
             .keys(.from(1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .tips("nondeterministic_output_order")
             .arguments(.key().multiple)
 
@@ -136,7 +127,7 @@ extension CommandTable {
         )
         .summary("Stores the union of sets.", "O(N) in the number of members of all keys")
         .keys(.at(1, [.overwrite, .update]), .from(2, [.readOnly, .access]))
-        .spans(SetAlgebra.self)
+        .route(.multiKey)
         .arguments(.key("destination"), .key(spec: 1).multiple)
     }
 }

@@ -5,7 +5,6 @@ extension CommandTable {
             .summary("Acknowledges entries that a consumer group has received.", "O(log N) for each ID")
             .keys(.at(1, [.readWrite, .update]))
             .arguments(.key(), .string("group"), .string("id").multiple)
-            .runs(Streams.xack)
 
         CommandSpec(
             .xadd, "xadd", -5, [.write, .denyOOM, .fast], .stream, since: "5.0.0", propagates: .asRecorded
@@ -23,7 +22,6 @@ extension CommandTable {
             .oneOf("id_or_auto", .word("*", named: "auto_id"), .string("id")),
             .block("field_value", .string("field"), .string("value")).multiple
         )
-        .runs(Streams.xadd)
 
         CommandSpec(
             .xautoclaim, "xautoclaim", -6, [.write, .fast], .stream, since: "6.2.0", propagates: .asRecorded
@@ -38,7 +36,6 @@ extension CommandTable {
             entryCount,
             .word("JUSTID").optional
         )
-        .runs(Streams.xautoclaim)
 
         CommandSpec(.xclaim, "xclaim", -6, [.write, .fast], .stream, since: "5.0.0", propagates: .asRecorded)
             .summary("Gives a consumer the named pending entries.", "O(log N) for each ID")
@@ -53,13 +50,11 @@ extension CommandTable {
                 .word("JUSTID").optional,
                 .string("id").after("LASTID").optional
             )
-            .runs(Streams.xclaim)
 
         CommandSpec(.xdel, "xdel", -3, [.write, .fast], .stream, since: "5.0.0", propagates: .verbatim)
             .summary("Removes entries from a stream.", "O(log N) for each ID")
             .keys(.at(1, [.readWrite, .delete]))
             .arguments(.key(), .string("id").multiple)
-            .runs(Streams.xdel)
 
         xgroup
         xinfo
@@ -68,7 +63,6 @@ extension CommandTable {
             .summary("Counts the entries of a stream.", "O(log N)")
             .keys(.at(1, .readOnly))
             .arguments(.key())
-            .runs(Streams.xlen)
 
         CommandSpec(.xpending, "xpending", -3, [.readonly], .stream, since: "5.0.0")
             .summary(
@@ -84,13 +78,11 @@ extension CommandTable {
                     .integer("count"), .string("consumer").optional
                 ).optional
             )
-            .runs(Streams.xpending)
 
         CommandSpec(.xrange, "xrange", -4, [.readonly], .stream, since: "5.0.0")
             .summary("Returns the entries between two IDs.", "O(log N) for each entry")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("start"), .string("end"), entryCount)
-            .runs(Streams.xrange)
 
         CommandSpec(.xread, "xread", -4, [.readonly, .blocking, .movableKeys], .stream, since: "5.0.0")
             .summary(
@@ -99,7 +91,7 @@ extension CommandTable {
             )
             .keys(.streams(from: 1, [.readOnly, .access]))
             .arguments(entryCount, .integer("milliseconds").after("BLOCK").optional, streamsAndIDs)
-            .runs(StreamRead.run).spans(StreamRead.self).blocks(when: StreamRead.blocks)
+            .route(.multiKey)
 
         CommandSpec(
             .xreadgroup, "xreadgroup", -7, [.write, .blocking, .movableKeys], .stream, since: "5.0.0",
@@ -116,13 +108,12 @@ extension CommandTable {
             .integer("min-idle-time").after("CLAIM").since("8.4.0").optional, .word("NOACK").optional,
             streamsAndIDs
         )
-        .runs(StreamRead.run).spans(StreamRead.self).blocks(when: StreamRead.blocks)
+        .route(.multiKey)
 
         CommandSpec(.xrevrange, "xrevrange", -4, [.readonly], .stream, since: "5.0.0")
             .summary("Returns the entries between two IDs, newest first.", "O(log N) for each entry")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("end"), .string("start"), entryCount)
-            .runs(Streams.xrange)
 
         CommandSpec(
             .xsetid, "xsetid", -3, [.write, .denyOOM, .fast], .stream, since: "5.0.0", propagates: .verbatim
@@ -133,14 +124,12 @@ extension CommandTable {
             .key(), .string("last-id"), .integer("entries_added").after("ENTRIESADDED").optional,
             .string("max_deleted_entry_id").after("MAXDELETEDID").optional
         )
-        .runs(Streams.xsetid)
 
         CommandSpec(.xtrim, "xtrim", -4, [.write], .stream, since: "5.0.0", propagates: .asRecorded)
             .summary("Removes the oldest entries of a stream.", "O(M) for M removed entries")
             .keys(.at(1, [.readWrite, .delete]))
             .tips("nondeterministic_output")
             .arguments(.key(), trimming, references)
-            .runs(Streams.xtrim)
 
         CommandSpec(
             .xackdel, "xackdel", -6, [.write, .fast], .stream, since: "8.2.0", propagates: .asRecorded
@@ -150,7 +139,6 @@ extension CommandTable {
         )
         .keys(.at(1, [.readWrite, .update, .delete]))
         .arguments(.key(), .string("group"), references, countedIDs)
-        .runs(Streams.xdelex)
 
         CommandSpec(.xdelex, "xdelex", -5, [.write, .fast], .stream, since: "8.2.0", propagates: .asRecorded)
             .summary(
@@ -159,7 +147,6 @@ extension CommandTable {
             )
             .keys(.at(1, [.readWrite, .delete]))
             .arguments(.key(), references, countedIDs)
-            .runs(Streams.xdelex)
 
         CommandSpec(.xnack, "xnack", -7, [.write, .fast], .stream, since: "8.8.0", propagates: .asRecorded)
             .summary(
@@ -170,7 +157,6 @@ extension CommandTable {
                 .key(), .string("group"), .oneOf("mode", .word("SILENT"), .word("FAIL"), .word("FATAL")),
                 countedIDs, .integer("count").after("RETRYCOUNT").optional, .word("FORCE").optional
             )
-            .runs(Streams.xnack)
 
         CommandSpec(
             .xcfgset, "xcfgset", -2, [.write, .fast], .stream, since: "8.6.0", propagates: .asRecorded
@@ -184,7 +170,6 @@ extension CommandTable {
             .key(), .integer("idmp-duration").after("IDMP-DURATION").optional,
             .integer("idmp-maxsize").after("IDMP-MAXSIZE").optional
         )
-        .runs(Streams.xcfgset)
 
         CommandSpec(
             .xidmprecord, "xidmprecord", 5, [.write, .denyOOM, .fast], .stream, since: "8.6.2",
@@ -193,7 +178,6 @@ extension CommandTable {
         .summary("Records an existing entry as a producer's idempotent message.", "O(log N)")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .string("pid"), .string("iid"), .string("stream-id"))
-        .runs(Streams.xidmprecord)
     }
 
     @_optimize(none) private static var xgroup: CommandSpec {
@@ -203,7 +187,6 @@ extension CommandTable {
             .summary("Manages consumer groups.", "As its subcommands")
             .categories([])
             .route(.firstKey)
-            .runs(Streams.xgroup)
             .subcommands {
                 subcommand(
                     .xgroupCreate, "xgroup|create", -5, [.write, .denyOOM], .stream, since: "5.0.0",
@@ -249,7 +232,6 @@ extension CommandTable {
             .summary("Describes streams and their consumer groups.", "As its subcommands")
             .categories([])
             .route(.firstKey)
-            .runs(Streams.xinfo)
             .subcommands {
                 subcommand(.xinfoConsumers, "xinfo|consumers", 4, [.readonly], .stream, since: "5.0.0")
                     .summary("Lists the consumers of a group.", "O(log N) for each consumer")

@@ -220,19 +220,16 @@ extension CommandTable {
                     .string("digest").after("IFDEQ"), .string("digest").after("IFDNE")
                 ).optional
             )
-            .runs(Strings.delex)
 
         CommandSpec(.delifeq, "delifeq", 3, [.write, .fast], .string, since: "9.0.0", propagates: .value)
             .summary("Removes a key if it holds the given string.", "O(N) in the string's length")
             .keys(.at(1, [.readWrite, .access, .delete]))
             .arguments(.key(), .string("value"))
-            .runs(Strings.delifeq)
 
         CommandSpec(.digest, "digest", 2, [.readonly, .fast], .string, since: "8.4.0")
             .summary("Returns the XXH3 hash of a string, for IFDEQ and IFDNE.", "O(N) in the string's length")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key())
-            .runs(Strings.digest)
 
         CommandSpec(
             .msetex, "msetex", -4, [.write, .denyOOM, .movableKeys], .string, since: "8.4.0",
@@ -247,7 +244,7 @@ extension CommandTable {
             .integer("numkeys"), .block("data", .key(), .string("value")).multiple,
             .oneOf("condition", .word("NX"), .word("XX")).optional, expiration(or: "KEEPTTL")
         )
-        .spans(Msetex.self)
+        .route(.multiKey)
 
         CommandSpec(
             .increx, "increx", -2, [.write, .denyOOM, .fast], .string, since: "8.8.0", propagates: .value
@@ -261,7 +258,6 @@ extension CommandTable {
             .word("SATURATE").optional, .string("lowerbound").after("LBOUND").optional,
             .string("upperbound").after("UBOUND").optional, expiration(or: "PERSIST"), .word("ENX").optional
         )
-        .runs(Strings.increx)
     }
 
     /// EX, PX, EXAT, PXAT or one more word.

@@ -51,7 +51,6 @@ extension CommandTable {
                 .block("slots", .integer("startslot"), .integer("endslot")).multiple
             ).after("RANGES")
         )
-        .runs(Keys.trimslots)
         .forSystem
 
         CommandSpec(.swapdb, "swapdb", 3, [.write, .fast], .server, since: "4.0.0", propagates: .verbatim)

@@ -6,26 +6,22 @@ extension CommandTable {
             .keys(.at(1, [.readWrite, .delete]))
             .arguments(.key(), .string("field").multiple)
             .history(("2.4.0", "Takes several fields."))
-            .runs(Hashes.hdel)
 
         CommandSpec(.hexists, "hexists", 3, [.readonly, .fast], .hash, since: "2.0.0")
             .summary("Tells whether a hash has a field.", "O(1)")
             .keys(.at(1, [.readOnly]))
             .arguments(.key(), .string("field"))
-            .runs(Hashes.hexists)
 
         CommandSpec(.hget, "hget", 3, [.readonly, .fast], .hash, since: "2.0.0")
             .summary("Reads a field of a hash.", "O(1)")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("field"))
-            .runs(Hashes.hget)
 
         CommandSpec(.hgetall, "hgetall", 2, [.readonly], .hash, since: "2.0.0")
             .summary("Reads all fields and values of a hash.", "O(N) for a hash of N fields")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key())
             .tips("nondeterministic_output_order")
-            .runs(Hashes.hgetall)
 
         CommandSpec(
             .hincrby, "hincrby", 4, [.write, .denyOOM, .fast], .hash, since: "2.0.0", propagates: .verbatim
@@ -33,7 +29,6 @@ extension CommandTable {
         .summary("Adds to the integer in a field of a hash.", "O(1)")
         .keys(.at(1, [.readWrite, .access, .update]))
         .arguments(.key(), .string("field"), .integer("increment"))
-        .runs(Hashes.hincrby)
 
         CommandSpec(
             .hincrbyfloat, "hincrbyfloat", 4, [.write, .denyOOM, .fast], .hash, since: "2.6.0",
@@ -42,26 +37,22 @@ extension CommandTable {
         .summary("Adds to the floating-point number in a field of a hash.", "O(1)")
         .keys(.at(1, [.readWrite, .access, .update]))
         .arguments(.key(), .string("field"), .double("increment"))
-        .runs(Hashes.hincrbyfloat)
 
         CommandSpec(.hkeys, "hkeys", 2, [.readonly], .hash, since: "2.0.0")
             .summary("Lists the fields of a hash.", "O(N) for a hash of N fields")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key())
             .tips("nondeterministic_output_order")
-            .runs(Hashes.hgetall)
 
         CommandSpec(.hlen, "hlen", 2, [.readonly, .fast], .hash, since: "2.0.0")
             .summary("Counts the fields of a hash.", "O(1)")
             .keys(.at(1, [.readOnly]))
             .arguments(.key())
-            .runs(Hashes.hlen)
 
         CommandSpec(.hmget, "hmget", -3, [.readonly, .fast], .hash, since: "2.0.0")
             .summary("Reads several fields of a hash.", "O(N) for N fields named")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("field").multiple)
-            .runs(Hashes.hmget)
 
         CommandSpec(
             .hmset, "hmset", -4, [.write, .denyOOM, .fast], .hash, since: "2.0.0", propagates: .verbatim
@@ -70,14 +61,12 @@ extension CommandTable {
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .block("field_value", .string("field"), .string("value")).multiple)
         .deprecated(since: "4.0.0", use: "`HSET`")
-        .runs(Hashes.hset)
 
         CommandSpec(.hrandfield, "hrandfield", -2, [.readonly], .hash, since: "6.2.0")
             .summary("Picks fields of a hash at random.", "O(N) for N fields returned")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .block("options", .integer("count"), .word("WITHVALUES").optional).optional)
             .tips("nondeterministic_output")
-            .runs(Hashes.hrandfield)
 
         CommandSpec(.hscan, "hscan", -3, [.readonly], .hash, since: "2.8.0")
             .summary("Walks through the fields of a hash, some at a time.", "O(1) for each field")
@@ -87,7 +76,6 @@ extension CommandTable {
                 .integer("count").after("COUNT").optional, .word("NOVALUES").optional
             )
             .tips("nondeterministic_output")
-            .runs(Hashes.hscan)
 
         CommandSpec(
             .hset, "hset", -4, [.write, .denyOOM, .fast], .hash, since: "2.0.0", propagates: .verbatim
@@ -96,7 +84,6 @@ extension CommandTable {
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .block("field_value", .string("field"), .string("value")).multiple)
         .history(("4.0.0", "Takes several fields and values."))
-        .runs(Hashes.hset)
 
         CommandSpec(
             .hsetnx, "hsetnx", 4, [.write, .denyOOM, .fast], .hash, since: "2.0.0", propagates: .verbatim
@@ -104,20 +91,17 @@ extension CommandTable {
         .summary("Sets a field of a hash unless it is there.", "O(1)")
         .keys(.at(1, [.readWrite, .insert]))
         .arguments(.key(), .string("field"), .string("value"))
-        .runs(Hashes.hsetnx)
 
         CommandSpec(.hstrlen, "hstrlen", 3, [.readonly, .fast], .hash, since: "3.2.0")
             .summary("Tells the length of the value in a field of a hash.", "O(1)")
             .keys(.at(1, [.readOnly]))
             .arguments(.key(), .string("field"))
-            .runs(Hashes.hstrlen)
 
         CommandSpec(.hvals, "hvals", 2, [.readonly], .hash, since: "2.0.0")
             .summary("Lists the values of a hash.", "O(N) for a hash of N fields")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key())
             .tips("nondeterministic_output_order")
-            .runs(Hashes.hgetall)
 
         CommandSpec(
             .hexpire, "hexpire", -6, [.write, .grows, .fast], .hash, since: "7.4.0", propagates: .asRecorded
@@ -125,7 +109,6 @@ extension CommandTable {
         .summary("Lets fields of a hash expire after so many seconds.", "O(N) for N fields named")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .integer("seconds"), fieldCondition, namedFields)
-        .runs(Hashes.hexpire)
 
         CommandSpec(
             .hexpireat, "hexpireat", -6, [.write, .grows, .fast], .hash, since: "7.4.0",
@@ -134,7 +117,6 @@ extension CommandTable {
         .summary("Lets fields of a hash expire at a Unix time in seconds.", "O(N) for N fields named")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .unixTime("unix-time-seconds"), fieldCondition, namedFields)
-        .runs(Hashes.hexpire)
 
         CommandSpec(
             .hpexpire, "hpexpire", -6, [.write, .grows, .fast], .hash, since: "7.4.0",
@@ -143,7 +125,6 @@ extension CommandTable {
         .summary("Lets fields of a hash expire after so many milliseconds.", "O(N) for N fields named")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .integer("milliseconds"), fieldCondition, namedFields)
-        .runs(Hashes.hexpire)
 
         CommandSpec(
             .hpexpireat, "hpexpireat", -6, [.write, .grows, .fast], .hash, since: "7.4.0",
@@ -152,27 +133,23 @@ extension CommandTable {
         .summary("Lets fields of a hash expire at a Unix time in milliseconds.", "O(N) for N fields named")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .unixTime("unix-time-milliseconds"), fieldCondition, namedFields)
-        .runs(Hashes.hexpire)
 
         CommandSpec(.hpersist, "hpersist", -5, [.write, .fast], .hash, since: "7.4.0", propagates: .verbatim)
             .summary("Keeps fields of a hash from expiring.", "O(N) for N fields named")
             .keys(.at(1, [.readWrite, .update]))
             .arguments(.key(), namedFields)
-            .runs(Hashes.hpersist)
 
         CommandSpec(.httl, "httl", -5, [.readonly, .fast], .hash, since: "7.4.0")
             .summary("Tells the seconds until fields of a hash expire.", "O(N) for N fields named")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), namedFields)
             .tips("nondeterministic_output")
-            .runs(Hashes.httl)
 
         CommandSpec(.hpttl, "hpttl", -5, [.readonly, .fast], .hash, since: "7.4.0")
             .summary("Tells the milliseconds until fields of a hash expire.", "O(N) for N fields named")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), namedFields)
             .tips("nondeterministic_output")
-            .runs(Hashes.httl)
 
         CommandSpec(.hexpiretime, "hexpiretime", -5, [.readonly, .fast], .hash, since: "7.4.0")
             .summary(
@@ -180,7 +157,6 @@ extension CommandTable {
             )
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), namedFields)
-            .runs(Hashes.httl)
 
         CommandSpec(.hpexpiretime, "hpexpiretime", -5, [.readonly, .fast], .hash, since: "7.4.0")
             .summary(
@@ -189,13 +165,11 @@ extension CommandTable {
             )
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), namedFields)
-            .runs(Hashes.httl)
 
         CommandSpec(.hgetdel, "hgetdel", -5, [.write, .fast], .hash, since: "8.0.0", propagates: .asRecorded)
             .summary("Reads fields of a hash and removes them.", "O(N) for N fields named")
             .keys(.at(1, [.readWrite, .access, .delete]))
             .arguments(.key(), namedFields)
-            .runs(Hashes.hgetdel)
 
         CommandSpec(
             .hgetex, "hgetex", -5, [.write, .grows, .fast], .hash, since: "8.0.0", propagates: .asRecorded
@@ -203,7 +177,6 @@ extension CommandTable {
         .summary("Reads fields of a hash and changes when they expire.", "O(N) for N fields named")
         .keys(.at(1, [.readWrite, .access, .update], notes: "Writes because the expiry changes."))
         .arguments(.key(), expiration(or: "PERSIST"), namedFields)
-        .runs(Hashes.hgetex)
 
         CommandSpec(
             .hsetex, "hsetex", -6, [.write, .denyOOM, .fast], .hash, since: "8.0.0", propagates: .asRecorded
@@ -217,7 +190,6 @@ extension CommandTable {
                 "fields", .integer("numfields"), .block("data", .string("field"), .string("value")).multiple
             ).after("FIELDS")
         )
-        .runs(Hashes.hsetex)
     }
 
     @_optimize(none) private static var namedFields: ArgumentSpec {

@@ -11,7 +11,6 @@ extension CommandTable {
                 .key(), .integer("lease-ms"), .integer("wait-ms").after("WAIT").optional,
                 .double("beta").after("BETA").optional, .word("PEEK").optional, .word("REFRESH").optional
             )
-            .runs(Leases.get)
         CommandSpec(
             .leaseSet, "lease.set", -4, [.write, .denyOOM, .fast], .string, since: "0.1.0", propagates: .value
         )
@@ -21,28 +20,24 @@ extension CommandTable {
             .key(), .integer("token"), .string("value"), .integer("hard-ms").after("PX").optional,
             .integer("soft-ms").after("SOFT").optional, .string("tag").after("TAGS").multiple.optional
         )
-        .runs(Leases.set)
         CommandSpec(
             .leaseExtend, "lease.extend", 4, [.write, .fast], .string, since: "0.9.0", propagates: .value
         )
         .summary("Keeps a lease from expiring while its holder loads the key.", "O(1)")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .integer("token"), .integer("lease-ms"))
-        .runs(Leases.extend)
         CommandSpec(
             .leaseRelease, "lease.release", 3, [.write, .fast], .string, since: "0.1.0", propagates: .value
         )
         .summary("Gives up a lease, so that another client can load the key.", "O(1)")
         .keys(.at(1, [.readWrite, .update]))
         .arguments(.key(), .integer("token"))
-        .runs(Leases.release)
         CommandSpec(.leaseVoid, "lease.void", -1, [.readonly], .server, since: "0.2.0")
             .summary("Voids all leases of the selected database.", "O(N) in the number of leases")
             .also([.keyspace, .write, .dangerous])
             .except(.read)
             .route(.everyShard(.ok))
             .tips("request_policy:all_shards", "response_policy:all_succeeded")
-            .runs(Leases.voidAll)
         CommandSpec(.hotkeys, "hotkeys", -1, [.noScript, .loading, .stale], .server, since: "0.1.0")
             .summary("Lists this node's most requested keys with their rates.", "O(N) in the number of cores")
             .also([.keyspace, .dangerous])

@@ -1,7 +1,7 @@
 import Wire
 
 /// Why a command refuses. Thrown by the commands, turned into its text once, in `Executor.execute`.
-enum CommandError: Error, BitwiseCopyable {
+package enum CommandError: Error, BitwiseCopyable {
     case wrongKind, syntax, notInteger, notFloat, outOfMemory, noSuchKey, sameObject
     case overflow, decrementOverflow, notFinite, offsetOutOfRange, stringTooLong
     case databaseOutOfRange, outOfIntRange, firstDatabase, secondDatabase
@@ -21,17 +21,17 @@ enum CommandError: Error, BitwiseCopyable {
     /// An error of one family: the whole text, with its code.
     case message(StaticString)
 
-    func write(for call: borrowing Call, reply: inout ReplyWriter) {
+    package func write(for command: CommandID, _ arguments: borrowing Arguments, reply: inout ReplyWriter) {
         switch self {
         case .expireTime:
-            reply.error("ERR invalid expire time in '\(CommandTable.spec(of: call.command).name)' command")
+            reply.error("ERR invalid expire time in '\(CommandTable.spec(of: command).name)' command")
         case .noInputKey:
-            let name = CommandTable.spec(of: call.command).name
+            let name = CommandTable.spec(of: command).name
             reply.error("ERR at least 1 input key is needed for '\(name)' command")
         case .oddPairs:
-            CommandTable.wrongArgumentCount(CommandTable.spec(of: call.command), reply: &reply)
+            CommandTable.wrongArgumentCount(CommandTable.spec(of: command), reply: &reply)
         case .unsupportedOption(let index):
-            let option = call.arguments[Int(index)]
+            let option = arguments[Int(index)]
             var text = ByteBuffer()
             text.append("ERR Unsupported option ")
             text.append(option.cString(atMost: option.byteCount))
@@ -99,16 +99,16 @@ enum CommandError: Error, BitwiseCopyable {
 }
 
 extension CommandError {
-    static var misplacedNoValues: CommandError { .message("ERR NOVALUES option can only be used in HSCAN") }
+    package static var misplacedNoValues: CommandError { .message("ERR NOVALUES option can only be used in HSCAN") }
 
     /// The value that a command would build is larger than `maxmemory`.
-    static var exceedsMemory: CommandError {
+    package static var exceedsMemory: CommandError {
         .message("OOM command not allowed when used memory > 'maxmemory'.")
     }
 }
 
 extension CommandError {
-    static var wrongKindText: StaticString {
+    package static var wrongKindText: StaticString {
         "WRONGTYPE Operation against a key holding the wrong kind of value"
     }
 }

@@ -1,7 +1,7 @@
 import Keyspace
 import Wire
 
-/// The code of a data command, named by its spec. It writes exactly one reply, or throws.
+/// The code of a data command. It writes exactly one reply, or throws.
 struct CommandBody: Sendable {
     typealias Run = @Sendable (borrowing Call, inout Shard, inout ReplyWriter) throws(CommandError) -> Void
     typealias RunAndRecord =
@@ -20,7 +20,7 @@ struct CommandBody: Sendable {
     var blocks: (@Sendable (borrowing Arguments) -> Bool)?
 
     /// Indexed by `CommandID.rawValue`.
-    static let all: [CommandBody?] = CommandTable.specs.map(\.body)
+    static let all: [CommandBody?] = CommandID.allCases.map(of)
     /// The same for the most common form, which is called with one read of the table.
     static let plain: [Run?] = all.map { $0?.run }
 
@@ -70,7 +70,7 @@ struct CommandBody: Sendable {
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, into effects: inout EffectLog
     ) throws(CommandError) {
         guard let body = all[Int(call.command.rawValue)] else {
-            preconditionFailure("A command that runs on a shard names its function in its spec.")
+            preconditionFailure("A command that runs on a shard has a line in CommandBody+List.swift.")
         }
         if let run = body.runAndRecord {
             var records = effects.isOn ? effects.beginRecords() : Records()

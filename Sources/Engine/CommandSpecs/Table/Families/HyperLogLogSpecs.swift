@@ -8,7 +8,6 @@ extension CommandTable {
         .summary("Adds elements to a HyperLogLog.", "O(1) for each element")
         .keys(.at(1, [.readWrite, .insert]))
         .arguments(.key(), .string("element").optional.multiple)
-        .runs(HyperLogLog.pfadd)
 
         CommandSpec(.pfcount, "pfcount", -2, [.readonly], .hyperloglog, since: "2.8.9")
             .summary(
@@ -17,7 +16,7 @@ extension CommandTable {
             )
             .keys(.from(1, [.readWrite, .access]))
             .arguments(.key().multiple)
-            .runs(HyperLogLog.pfcount).spans(HyperLogLogUnion.self)
+            .route(.multiKey)
 
         CommandSpec(
             .pfmerge, "pfmerge", -2, [.write, .denyOOM], .hyperloglog, since: "2.8.9", propagates: .verbatim
@@ -25,6 +24,6 @@ extension CommandTable {
         .summary("Merges HyperLogLogs into one.", "O(N) in the number of keys")
         .keys(.at(1, [.readWrite, .access, .insert]), .from(2, [.readOnly, .access]))
         .arguments(.key("destkey"), .key("sourcekey", spec: 1).multiple)
-        .runs(HyperLogLog.pfmerge).spans(HyperLogLogUnion.self)
+        .route(.multiKey)
     }
 }

@@ -118,7 +118,7 @@ extension CommandID {
 extension RawSpan {
     /// The bytes up to the first zero byte, and no more than `length` of them: what C prints of a string.
     @_lifetime(copy self)
-    func cString(atMost length: Int) -> RawSpan {
+    package func cString(atMost length: Int) -> RawSpan {
         var end = 0
         while end < min(byteCount, length), byte(at: end) != 0 { end += 1 }
         return extracting(0..<end)

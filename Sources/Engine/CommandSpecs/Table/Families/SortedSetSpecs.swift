@@ -6,7 +6,7 @@ extension CommandTable {
         )
         .summary("ZMPOP that waits for a member.", "O(N) in the number of keys and of members popped")
         .keys(.counted(at: 2, [.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .arguments(
             .double("timeout"), .integer("numkeys"), .key().multiple,
             .oneOf("where", .word("MIN"), .word("MAX")), .integer("count").after("COUNT").optional)
@@ -20,7 +20,7 @@ extension CommandTable {
             "O(N) in the number of keys"
         )
         .keys(.allButLast([.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .history(("6.0.0", "The time-out may have a fraction."))
         .arguments(.key().multiple, .double("timeout"))
 
@@ -33,7 +33,7 @@ extension CommandTable {
             "O(N) in the number of keys"
         )
         .keys(.allButLast([.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .history(("6.0.0", "The time-out may have a fraction."))
         .arguments(.key().multiple, .double("timeout"))
 
@@ -42,7 +42,6 @@ extension CommandTable {
         )
         .summary("Adds members to a sorted set, or changes their scores.", "O(log N) for each member given")
         .keys(.at(1, [.readWrite, .update]))
-        .runs(SortedSets.zadd)
         .history(
             ("2.4.0", "Takes several members."), ("3.0.2", "Takes `XX`, `NX`, `CH` and `INCR`."),
             ("6.2.0", "Takes `GT` and `LT`.")
@@ -57,13 +56,11 @@ extension CommandTable {
         CommandSpec(.zcard, "zcard", 2, [.readonly, .fast], .sortedSet, since: "1.2.0")
             .summary("Counts the members of a sorted set.", "O(1)")
             .keys(.at(1, [.readOnly]))
-            .runs(SortedSets.zcard)
             .arguments(.key())
 
         CommandSpec(.zcount, "zcount", 4, [.readonly, .fast], .sortedSet, since: "2.0.0")
             .summary("Counts the members between two scores.", "O(log N)")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zcount)
             .arguments(.key(), .double("min"), .double("max"))
 
         CommandSpec(.zdiff, "zdiff", -3, [.readonly, .movableKeys], .sortedSet, since: "6.2.0")
@@ -72,7 +69,7 @@ extension CommandTable {
                 "O(N * M), with N members in the first key and M keys"
             )
             .keys(.counted(at: 1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .arguments(.integer("numkeys"), .key().multiple, .word("WITHSCORES").optional)
 
         CommandSpec(
@@ -83,7 +80,7 @@ extension CommandTable {
             "Stores the difference of sorted sets.", "O(N * M), with N members in the first key and M keys"
         )
         .keys(.at(1, [.overwrite, .update]), .counted(at: 2, [.readOnly, .access]))
-        .spans(SetAlgebra.self)
+        .route(.multiKey)
         .arguments(.key("destination"), .integer("numkeys"), .key(spec: 1).multiple)
 
         CommandSpec(
@@ -92,7 +89,6 @@ extension CommandTable {
         )
         .summary("Adds a number to a member's score.", "O(log N)")
         .keys(.at(1, [.readWrite, .access, .update]))
-        .runs(SortedSets.zadd)
         .arguments(.key(), .integer("increment"), .string("member"))
 
         CommandSpec(.zinter, "zinter", -3, [.readonly, .movableKeys], .sortedSet, since: "6.2.0")
@@ -101,7 +97,7 @@ extension CommandTable {
                 "O(N * M), with N members in the smallest key and M keys"
             )
             .keys(.counted(at: 1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .arguments(
                 .integer("numkeys"), .key().multiple, .integer("weight").after("WEIGHTS").optional.multiple,
                 .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX"), .word("COUNT")).after(
@@ -115,7 +111,7 @@ extension CommandTable {
                 "O(N * M), with N members in the smallest key and M keys"
             )
             .keys(.counted(at: 1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .arguments(.integer("numkeys"), .key().multiple, .integer("limit").after("LIMIT").optional)
 
         CommandSpec(
@@ -127,7 +123,7 @@ extension CommandTable {
             "O(N * M), with N members in the smallest key and M keys"
         )
         .keys(.at(1, [.overwrite, .update]), .counted(at: 2, [.readOnly, .access]))
-        .spans(SetAlgebra.self)
+        .route(.multiKey)
         .arguments(
             .key("destination"), .integer("numkeys"), .key(spec: 1).multiple,
             .integer("weight").after("WEIGHTS").optional.multiple,
@@ -137,7 +133,6 @@ extension CommandTable {
         CommandSpec(.zlexcount, "zlexcount", 4, [.readonly, .fast], .sortedSet, since: "2.8.9")
             .summary("Counts the members between two names, where all scores are equal.", "O(log N)")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zcount)
             .arguments(.key(), .string("min"), .string("max"))
 
         CommandSpec(
@@ -148,7 +143,7 @@ extension CommandTable {
             "O(N) in the number of keys and of members popped"
         )
         .keys(.counted(at: 1, [.readWrite, .access, .delete]))
-        .runs(FirstPop.run).spans(FirstPop.self)
+        .route(.multiKey)
         .arguments(
             .integer("numkeys"), .key().multiple, .oneOf("where", .word("MIN"), .word("MAX")),
             .integer("count").after("COUNT").optional)
@@ -156,7 +151,6 @@ extension CommandTable {
         CommandSpec(.zmscore, "zmscore", -3, [.readonly, .fast], .sortedSet, since: "6.2.0")
             .summary("Returns the scores of several members.", "O(N) in the number of members given")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zscore)
             .arguments(.key(), .string("member").multiple)
 
         CommandSpec(
@@ -167,7 +161,6 @@ extension CommandTable {
             "O(log N + M), with M elements in the range"
         )
         .keys(.at(1, [.readWrite, .access, .delete]))
-        .runs(SortedSets.zpop)
         .arguments(.key(), .integer("count").optional)
 
         CommandSpec(
@@ -178,13 +171,11 @@ extension CommandTable {
             "O(log N + M), with M elements in the range"
         )
         .keys(.at(1, [.readWrite, .access, .delete]))
-        .runs(SortedSets.zpop)
         .arguments(.key(), .integer("count").optional)
 
         CommandSpec(.zrandmember, "zrandmember", -2, [.readonly], .sortedSet, since: "6.2.0")
             .summary("Returns random members of a sorted set.", "O(N) in the number of members returned")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zrandmember)
             .tips("nondeterministic_output")
             .arguments(.key(), .block("options", .integer("count"), .word("WITHSCORES").optional).optional)
 
@@ -194,7 +185,6 @@ extension CommandTable {
                 "O(log N + M), with M elements in the range"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedRange.run)
             .history(("6.2.0", "Takes `REV`, `BYSCORE`, `BYLEX` and `LIMIT`."))
             .arguments(
                 .key(), .string("start"), .string("stop"),
@@ -206,7 +196,6 @@ extension CommandTable {
         CommandSpec(.zrangebylex, "zrangebylex", -4, [.readonly], .sortedSet, since: "2.8.9")
             .summary("Returns the members between two names.", "O(log N + M), with M elements in the range")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedRange.run)
             .deprecated(since: "6.2.0", use: "`ZRANGE` with `BYLEX`")
             .arguments(
                 .key(), .string("min"), .string("max"),
@@ -215,7 +204,6 @@ extension CommandTable {
         CommandSpec(.zrangebyscore, "zrangebyscore", -4, [.readonly], .sortedSet, since: "1.0.5")
             .summary("Returns the members between two scores.", "O(log N + M), with M elements in the range")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedRange.run)
             .deprecated(since: "6.2.0", use: "`ZRANGE` with `BYSCORE`")
             .history(("2.0.0", "Takes `WITHSCORES`."))
             .arguments(
@@ -231,7 +219,7 @@ extension CommandTable {
             "O(log N + M), with M elements in the range"
         )
         .keys(.at(1, [.overwrite, .update]), .at(2, [.readOnly, .access]))
-        .spans(SortedRange.self)
+        .route(.multiKey)
         .arguments(
             .key("dst"), .key("src", spec: 1), .string("min"), .string("max"),
             .oneOf("sortby", .word("BYSCORE"), .word("BYLEX")).optional, .word("REV").optional,
@@ -240,14 +228,12 @@ extension CommandTable {
         CommandSpec(.zrank, "zrank", -3, [.readonly, .fast], .sortedSet, since: "2.0.0")
             .summary("Returns a member's rank, counted from the lowest score.", "O(log N)")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zrank)
             .history(("7.2.0", "`WITHSCORE`."))
             .arguments(.key(), .string("member"), .word("WITHSCORE").since("7.2.0").optional)
 
         CommandSpec(.zrem, "zrem", -3, [.write, .fast], .sortedSet, since: "1.2.0", propagates: .verbatim)
             .summary("Removes members from a sorted set.", "O(log N) for each member given")
             .keys(.at(1, [.readWrite, .delete]))
-            .runs(Sets.remove)
             .history(("2.4.0", "Takes several members."))
             .arguments(.key(), .string("member").multiple)
 
@@ -256,7 +242,6 @@ extension CommandTable {
         )
         .summary("Removes the members between two names.", "O(log N + M), with M elements in the range")
         .keys(.at(1, [.readWrite, .delete]))
-        .runs(SortedSets.zremrange)
         .arguments(.key(), .string("min"), .string("max"))
 
         CommandSpec(
@@ -265,7 +250,6 @@ extension CommandTable {
         )
         .summary("Removes the members between two ranks.", "O(log N + M), with M elements in the range")
         .keys(.at(1, [.readWrite, .delete]))
-        .runs(SortedSets.zremrange)
         .arguments(.key(), .integer("start"), .integer("stop"))
 
         CommandSpec(
@@ -274,7 +258,6 @@ extension CommandTable {
         )
         .summary("Removes the members between two scores.", "O(log N + M), with M elements in the range")
         .keys(.at(1, [.readWrite, .delete]))
-        .runs(SortedSets.zremrange)
         .arguments(.key(), .double("min"), .double("max"))
 
         CommandSpec(.zrevrange, "zrevrange", -4, [.readonly], .sortedSet, since: "1.2.0")
@@ -283,7 +266,6 @@ extension CommandTable {
                 "O(log N + M), with M elements in the range"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedRange.run)
             .deprecated(since: "6.2.0", use: "`ZRANGE` with `REV`")
             .arguments(.key(), .integer("start"), .integer("stop"), .word("WITHSCORES").optional)
 
@@ -293,7 +275,6 @@ extension CommandTable {
                 "O(log N + M), with M elements in the range"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedRange.run)
             .deprecated(since: "6.2.0", use: "`ZRANGE` with `REV BYLEX`")
             .arguments(
                 .key(), .string("max"), .string("min"),
@@ -305,7 +286,6 @@ extension CommandTable {
                 "O(log N + M), with M elements in the range"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedRange.run)
             .deprecated(since: "6.2.0", use: "`ZRANGE` with `REV BYSCORE`")
             .history(("2.1.6", "`min` and `max` may be exclusive."))
             .arguments(
@@ -315,7 +295,6 @@ extension CommandTable {
         CommandSpec(.zrevrank, "zrevrank", -3, [.readonly, .fast], .sortedSet, since: "2.0.0")
             .summary("Returns a member's rank, counted from the highest score.", "O(log N)")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zrank)
             .history(("7.2.0", "`WITHSCORE`."))
             .arguments(.key(), .string("member"), .word("WITHSCORE").since("7.2.0").optional)
 
@@ -325,7 +304,6 @@ extension CommandTable {
                 "O(N) in the number of members asked for"
             )
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zscan)
             .tips("nondeterministic_output")
             .arguments(
                 .key(), .integer("cursor"), .pattern("pattern").after("MATCH").optional,
@@ -334,7 +312,6 @@ extension CommandTable {
         CommandSpec(.zscore, "zscore", 3, [.readonly, .fast], .sortedSet, since: "1.2.0")
             .summary("Returns a member's score.", "O(log N)")
             .keys(.at(1, [.readOnly, .access]))
-            .runs(SortedSets.zscore)
             .arguments(.key(), .string("member"))
 
         CommandSpec(.zunion, "zunion", -3, [.readonly, .movableKeys], .sortedSet, since: "6.2.0")
@@ -343,7 +320,7 @@ extension CommandTable {
                 "O(N) in the number of members of all keys"
             )
             .keys(.counted(at: 1, [.readOnly, .access]))
-            .spans(SetAlgebra.self)
+            .route(.multiKey)
             .arguments(
                 .integer("numkeys"), .key().multiple, .integer("weight").after("WEIGHTS").optional.multiple,
                 .oneOf("aggregate", .word("SUM"), .word("MIN"), .word("MAX"), .word("COUNT")).after(
@@ -357,7 +334,7 @@ extension CommandTable {
         )
         .summary("Stores the union of sorted sets.", "O(N) in the number of members of all keys")
         .keys(.at(1, [.overwrite, .update]), .counted(at: 2, [.readOnly, .access]))
-        .spans(SetAlgebra.self)
+        .route(.multiKey)
         .arguments(
             .key("destination"), .integer("numkeys"), .key(spec: 1).multiple,
             .integer("weight").after("WEIGHTS").optional.multiple,

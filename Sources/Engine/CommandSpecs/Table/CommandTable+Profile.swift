@@ -1,8 +1,8 @@
 import Wire
 
-/// What dispatch needs to know of a command, in one sixteen-byte read.
+/// What dispatch needs to know of a command, in one read of at most sixteen bytes.
 ///
-///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 | propagation 1 | has body 1 |
+///     | flags 4 | first 2 | last 2 | step 2 | arity 2 | route 2 | propagation 1 |
 @usableFromInline package struct CommandProfile: BitwiseCopyable, Sendable {
     /// What it may do and when it may run.
     @usableFromInline package let flags: CommandFlags
@@ -12,9 +12,8 @@ import Wire
     @usableFromInline package let arity: Int16
     /// Where it runs.
     package let route: Route
-    let propagation: Propagation
-    /// Its spec names its code (`CommandBody`).
-    let hasBody: Bool
+    /// How it appears in the journal.
+    package let propagation: Propagation
 
     init(_ spec: CommandSpec) {
         // A container that runs on a shard writes if one of its subcommands does.
@@ -23,7 +22,6 @@ import Wire
         flags = spec.flags.union(writing.isEmpty ? [] : .write).union(grows ? .grows : [])
         arity = Int16(spec.arity)
         route = spec.route
-        hasBody = spec.body != nil
         propagation = writing.first?.propagation ?? spec.propagation
         let inside = spec.subcommands.lazy.map(\.keyRange).first { $0 != .none }
         keys = spec.route == .connection ? .none : inside ?? spec.keyRange

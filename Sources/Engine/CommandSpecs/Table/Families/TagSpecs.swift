@@ -12,7 +12,6 @@ extension CommandTable {
                     .optional,
                 .string("tag").after("TAGS").multiple
             )
-            .runs(Tags.set)
         CommandSpec(
             .tagInvalidate, "tag.invalidate", -2, [.write], .generic, since: "0.2.0", propagates: .verbatim
         )
@@ -22,7 +21,6 @@ extension CommandTable {
         )
         .route(.everyShard(.ok))
         .arguments(.string("tag").multiple, .word("SOFT").optional)
-        .runs(Tags.invalidate)
         CommandSpec(
             .tagInvalidatePrefix, "tag.invalidateprefix", -2, [.write], .generic, since: "0.2.0",
             propagates: .verbatim
@@ -34,7 +32,6 @@ extension CommandTable {
         .also(.dangerous)
         .route(.everyShard(.ok))
         .arguments(.string("prefix").multiple, .word("SOFT").optional)
-        .runs(Tags.invalidate)
         CommandSpec(
             .tagApply, "tag.apply", -5, [.write, .admin, .noScript], .server, since: "0.2.0",
             propagates: .verbatim
@@ -45,7 +42,6 @@ extension CommandTable {
             .oneOf("manner", .word("HARD"), .word("SOFT")), .oneOf("kind", .word("TAGS"), .word("PREFIXES")),
             .string("slots"), .string("name").multiple
         )
-        .runs(Tags.invalidate)
         .forSystem
     }
 }

@@ -211,8 +211,3 @@ extension CommandSpec {
         return true
     }
 }
-
-extension Call {
-    /// The arguments that are its keys.
-    package var keyIndices: KeyIndices { command.keyIndices(in: arguments) }
-}

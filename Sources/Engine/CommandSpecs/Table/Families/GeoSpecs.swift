@@ -8,25 +8,21 @@ extension CommandTable {
                 .key(), .oneOf("condition", .word("NX"), .word("XX")).optional, .word("CH").optional,
                 .block("place", .double("longitude"), .double("latitude"), .string("member")).multiple
             )
-            .runs(Geo.geoadd)
 
         CommandSpec(.geodist, "geodist", -4, [.readonly], .geo, since: "3.2.0")
             .summary("Returns the distance between two places.", "O(log N)")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("member1"), .string("member2"), unit.optional)
-            .runs(Geo.geodist)
 
         CommandSpec(.geohash, "geohash", -2, [.readonly], .geo, since: "3.2.0")
             .summary("Returns places as geohash strings.", "O(log N) for each place")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("member").multiple)
-            .runs(Geo.geopos)
 
         CommandSpec(.geopos, "geopos", -2, [.readonly], .geo, since: "3.2.0")
             .summary("Returns the longitude and latitude of places.", "O(log N) for each place")
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("member").multiple)
-            .runs(Geo.geopos)
 
         CommandSpec(
             .georadius, "georadius", -6, [.write, .denyOOM, .movableKeys], .geo, since: "3.2.0",
@@ -36,14 +32,14 @@ extension CommandTable {
         .keys(.at(1, [.readOnly, .access]), stored("STORE", from: 6), stored("STOREDIST", from: 6))
         .arguments(.key(), point, radius, radiusOptions, storeOption)
         .deprecated(since: "6.2.0", use: "`GEOSEARCH` or `GEOSEARCHSTORE`")
-        .spans(GeoSearch.self)
+        .route(.multiKey)
 
         CommandSpec(.georadiusRO, "georadius_ro", -6, [.readonly], .geo, since: "3.2.10")
             .summary("Finds the places within a distance of a point.", searchCost)
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), point, radius, radiusOptions)
             .deprecated(since: "6.2.0", use: "`GEOSEARCH`")
-            .runs(GeoSearch.run).spans(GeoSearch.self).route(.firstKey)
+            .route(.firstKey)
 
         CommandSpec(
             .georadiusbymember, "georadiusbymember", -5, [.write, .denyOOM, .movableKeys], .geo,
@@ -53,20 +49,20 @@ extension CommandTable {
         .keys(.at(1, [.readOnly, .access]), stored("STORE", from: 5), stored("STOREDIST", from: 5))
         .arguments(.key(), .string("member"), radius, radiusOptions, storeOption)
         .deprecated(since: "6.2.0", use: "`GEOSEARCH` or `GEOSEARCHSTORE`")
-        .spans(GeoSearch.self)
+        .route(.multiKey)
 
         CommandSpec(.georadiusbymemberRO, "georadiusbymember_ro", -5, [.readonly], .geo, since: "3.2.10")
             .summary("Finds the places within a distance of a member.", searchCost)
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), .string("member"), radius, radiusOptions)
             .deprecated(since: "6.2.0", use: "`GEOSEARCH`")
-            .runs(GeoSearch.run).spans(GeoSearch.self).route(.firstKey)
+            .route(.firstKey)
 
         CommandSpec(.geosearch, "geosearch", -7, [.readonly], .geo, since: "6.2.0")
             .summary("Finds the places inside a circle or a box.", searchCost)
             .keys(.at(1, [.readOnly, .access]))
             .arguments(.key(), searchArea, selection, details)
-            .runs(GeoSearch.run).spans(GeoSearch.self).route(.firstKey)
+            .route(.firstKey)
 
         CommandSpec(
             .geosearchstore, "geosearchstore", -8, [.write, .denyOOM], .geo, since: "6.2.0",
@@ -77,7 +73,7 @@ extension CommandTable {
         .arguments(
             .key("destination"), .key("source", spec: 1), searchArea, selection, .word("STOREDIST").optional
         )
-        .spans(GeoSearch.self)
+        .route(.multiKey)
     }
 
     private static let searchCost = "O(log N + M), where M places lie near the area"

@@ -51,8 +51,6 @@ package struct CommandSpec: Sendable {
     package private(set) var subcommands: [CommandSpec] = []
     /// How it appears in the journal.
     let propagation: Propagation
-    /// What it does to a shard, unless `Executor` calls it directly.
-    private(set) var body: CommandBody?
 
     /// A command that does not write.
     @inline(never)
@@ -118,34 +116,6 @@ extension CommandSpec {
         }
     }
 
-    /// The function that runs it on one shard.
-    func runs(_ run: @escaping CommandBody.Run) -> CommandSpec { withBody { $0.run = run } }
-
-    /// The same for a function that says what is journaled in the command's place.
-    func runs(_ run: @escaping CommandBody.RunAndRecord) -> CommandSpec { withBody { $0.runAndRecord = run } }
-
-    /// The same for a function that runs other commands, which are journaled in its place.
-    func runsCommands(_ run: @escaping CommandBody.RunCommands) -> CommandSpec {
-        withBody { $0.runCommands = run }
-    }
-
-    /// How it runs with keys on several cores; on one core too, unless `runs` names a function.
-    func spans(_ command: any SpanningCommand.Type) -> CommandSpec {
-        withBody { $0.spanning = command }.route(.multiKey)
-    }
-
-    /// Which requests may block, if not all do.
-    func blocks(when test: @escaping @Sendable (borrowing Arguments) -> Bool) -> CommandSpec {
-        withBody { $0.blocks = test }
-    }
-
-    @inline(never)
-    private func withBody(_ change: (inout CommandBody) -> Void) -> CommandSpec {
-        var body = body ?? CommandBody()
-        change(&body)
-        return with { $0.body = body }
-    }
-
     func route(_ route: Route) -> CommandSpec { with { $0.route = route } }
     func arguments(_ list: ArgumentSpec...) -> CommandSpec { with { $0.arguments = list } }
     func tips(_ list: StaticString...) -> CommandSpec { with { $0.tips = list } }
@@ -208,8 +178,8 @@ func subcommand(
 
 /// Lets a family be written as a plain sequence of declarations.
 ///
-/// Mark a family `@_optimize(none)`. It runs once, and optimising the families doubles the module's compile time. The functions
-/// that they name stay optimised. For the same reason, the functions that build or copy a whole spec are `@inline(never)`.
+/// Mark a family `@_optimize(none)`. It runs once, and optimising the families doubles the module's compile time. For the
+/// same reason, the functions that build or copy a whole spec are `@inline(never)`.
 @resultBuilder
 enum CommandFamily {
     static func buildExpression(_ spec: CommandSpec) -> CommandSpec { spec }
