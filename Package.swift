@@ -96,7 +96,7 @@ func module(
 }
 
 /// The tests of the module in a folder such as `Engine/Wire`. They lie in the same layer of Tests.
-func tests(_ folder: String, also: [Target.Dependency] = ["TestSupport"]) -> Target {
+func tests(_ folder: String, also: [Target.Dependency] = ["SimulatedIO", "TestSupport"]) -> Target {
     let name = String(folder.drop { $0 != "/" }.dropFirst())
     return .testTarget(
         name: "\(name)Tests", dependencies: [.target(name: name)] + also, path: "Tests/\(folder)Tests",
@@ -107,12 +107,12 @@ func tests(_ folder: String, also: [Target.Dependency] = ["TestSupport"]) -> Tar
 let simulation: Target =
     Context.environment["CORONET_SIMULATOR"] == nil
     ? .testTarget(
-        name: "SimulationTests", dependencies: ["NodeControl"],
+        name: "SimulationTests", dependencies: ["NodeControl", "SimulatedIO"],
         path: "Tests/Server/SimulationTests",
         exclude: ["Simulate.swift"],
         swiftSettings: house)
     : .executableTarget(
-        name: "simulate", dependencies: belowFeatures + features + ["Buffers", "Node", "NodeControl"],
+        name: "simulate", dependencies: belowFeatures + features + ["Buffers", "Node", "NodeControl", "SimulatedIO"],
         path: "Tests/Server/SimulationTests",
         exclude: ["JudgeTests.swift", "PinnedSeedTests.swift", "SimulationTests.swift"], swiftSettings: house)
 
@@ -173,6 +173,7 @@ let package = Package(
         module("Engine/Memory", ["CShims"], for: .speed),
         module("Engine/Wire", ["CShims"], for: .speed),
         module("Engine/Reactor", ["CShims", containers], for: .speed),
+        module("Engine/SimulatedIO", ["Reactor"], for: .speed),
         module("Engine/CacheTables", ["Wire"], for: .speed),
         module("Engine/Keyspace", ["CacheTables", "Memory"], for: .speed),
         module(
@@ -312,7 +313,7 @@ let package = Package(
             swiftSettings: house),
         .executableTarget(
             name: "many-cores",
-            dependencies: ["Node", "NodeControl", "PerfSupport", "Reactor", "Service", "Wire"],
+            dependencies: ["Node", "NodeControl", "PerfSupport", "Reactor", "Service", "SimulatedIO", "Wire"],
             path: "perf/many-cores", exclude: ["README.md", "count"], swiftSettings: house),
 
         // Tests mirror Sources/ by layer and name.
@@ -321,7 +322,7 @@ let package = Package(
             swiftSettings: house),
         tests("Engine/CacheTables"), tests("Engine/Commands"), tests("Engine/Durability"),
         tests("Engine/Keyspace"), tests("Engine/Memcached"), tests("Engine/Memory"),
-        tests("Engine/Reactor", also: []),
+        tests("Engine/Reactor", also: ["SimulatedIO"]),
         tests("Engine/Wire"),
         tests("Protocols/ClusterProtocol", also: ["TestSupport", "ClusterAdmin"]),
         tests("Protocols/ReplicationProtocol"),
@@ -333,7 +334,7 @@ let package = Package(
         tests("Features/PubSub"), tests("Features/Regions"), tests("Features/Replication"),
         tests("Features/Scripting"),
         tests("Server/Buffers"), tests("Server/NodeProgram"),
-        tests("Server/Node", also: ["TestSupport", "NodeControl"]),
+        tests("Server/Node", also: ["SimulatedIO", "TestSupport", "NodeControl"]),
         tests("Tools/Bench"), tests("Tools/ClusterAdmin"), tests("Tools/Doctor"), tests("Tools/Etcd"),
         tests("Tools/FollowPostgres"), tests("Tools/Monitoring"), tests("Tools/Proxy"),
         .testTarget(name: "TidyTests", swiftSettings: house), simulation,

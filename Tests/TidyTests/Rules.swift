@@ -36,6 +36,7 @@ enum Rules {
         "Keyspace": ["CacheTables", "Glibc", "Memory", "Synchronization"],
         "Memory": ["CShims", "Glibc", "Synchronization"],
         "Reactor": ["BasicContainers", "CShims", "Glibc", "Synchronization"],
+        "SimulatedIO": ["Glibc", "Reactor", "Synchronization"],
         "Wire": ["CShims", "Glibc"],
         "ClusterProtocol": ["ReplicationProtocol", "Wire"],
         "Memcached": ["Wire"],
@@ -158,7 +159,7 @@ enum Rules {
     }
 
     /// Where `unsafe` may stand: whole modules, and single files with the reason.
-    static let unsafeModules: Set<String> = ["Memory", "Reactor", "Keyspace", "TLS", "Scripting"]
+    static let unsafeModules: Set<String> = ["Memory", "Reactor", "SimulatedIO", "Keyspace", "TLS", "Scripting"]
     static let unsafeFiles: [String: String] = [
         "Wire/ByteBuffer.swift": "the one growable buffer under everything that is written",
         "Wire/Slot.swift": "the checksum in C takes an address",

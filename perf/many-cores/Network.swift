@@ -2,6 +2,7 @@ import Node
 import PerfSupport
 import Reactor
 import Service
+import SimulatedIO
 import Wire
 
 /// A simulated cluster of nodes of one size. Node 0 serves all slots, node 1 is its replica, and further nodes have no slots.

@@ -3,6 +3,7 @@ import Node
 import NodeControl
 import PerfSupport
 import Reactor
+import SimulatedIO
 import Wire
 
 /// A simulated node with the same number of clients on every core.

@@ -11,6 +11,6 @@
 //   IORing/               the real one; IORing+Turn first
 //   Epoll/                executes its submissions where io_uring is not available
 //   TurnPacing            for how many requests a busy core waits, by Coalescing
-//   Simulated/            the same for tests: clock, network, disk and wake-ups from a seed
+//   SimulatedTime, Situation   what debug builds ask and tell a simulation; its ring is the module SimulatedIO
 //   Doorbell              from core to core
 //   Listener, RemoteAddress, PinnedThread, Affinity, Cycles   what a core needs before its first turn, and beside it

@@ -2,6 +2,7 @@ import Glibc
 import Testing
 
 @testable import Reactor
+@testable import SimulatedIO
 
 @Suite(EachBackend()) struct ConnectTests {
     private func address(_ port: UInt16) throws -> RemoteAddress {

@@ -2,6 +2,7 @@ import Glibc
 import Testing
 
 @testable import Reactor
+@testable import SimulatedIO
 
 @Suite(EachBackend()) struct FileTests {
     /// A folder of its own for each test.

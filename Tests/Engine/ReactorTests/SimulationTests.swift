@@ -1,6 +1,7 @@
 import Testing
 
 @testable import Reactor
+@testable import SimulatedIO
 
 /// A core's loop in miniature, generic over the driver as the node's is: echoes in capitals, one send in flight,
 /// `w` wakes the next core, `q` closes.

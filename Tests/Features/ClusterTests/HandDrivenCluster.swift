@@ -6,6 +6,7 @@ import Keyspace
 import Links
 import Logging
 import Reactor
+import SimulatedIO
 import TestSupport
 import Wire
 

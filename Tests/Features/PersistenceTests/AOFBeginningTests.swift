@@ -4,6 +4,7 @@ import Durability
 import Glibc
 import Logging
 import Reactor
+import SimulatedIO
 import Testing
 
 @testable import Persistence

@@ -4,6 +4,7 @@ import Journal
 import Keyspace
 import Reactor
 import Service
+import SimulatedIO
 import Wire
 
 @testable import Configuration

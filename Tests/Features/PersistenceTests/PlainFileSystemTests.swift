@@ -4,6 +4,7 @@ import Testing
 @testable import Configuration
 @testable import Persistence
 @testable import Reactor
+@testable import SimulatedIO
 
 /// Snapshots and the AOF's folder on file systems that offer little more than `write`, `fsync` and `rename`.
 @Suite struct PlainFileSystemTests {

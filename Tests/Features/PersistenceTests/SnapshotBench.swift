@@ -8,6 +8,7 @@ import Testing
 import Wire
 
 @testable import Persistence
+@testable import SimulatedIO
 
 /// The `Snapshots` of some cores over a simulated disk, with a few lines in place of Node. Records what they ask for.
 final class SnapshotBench {

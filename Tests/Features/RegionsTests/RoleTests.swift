@@ -7,6 +7,7 @@ import Keyspace
 import Links
 import Logging
 import Reactor
+import SimulatedIO
 import Testing
 import Wire
 

@@ -1,5 +1,6 @@
 import Hooks
 import Reactor
+import SimulatedIO
 import Synchronization
 import Testing
 import Wire

@@ -7,6 +7,7 @@ import Links
 import Logging
 import Reactor
 import ReplicationProtocol
+import SimulatedIO
 import TestSupport
 import Wire
 

@@ -1,5 +1,6 @@
 import Etcd
 import Reactor
+import SimulatedIO
 import Testing
 import Wire
 

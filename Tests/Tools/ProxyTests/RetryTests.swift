@@ -1,6 +1,7 @@
 import Etcd
 import Logging
 import Reactor
+import SimulatedIO
 import Synchronization
 import TestSupport
 import Testing

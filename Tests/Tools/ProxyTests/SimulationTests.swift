@@ -1,6 +1,7 @@
 import Glibc
 import Logging
 import Reactor
+import SimulatedIO
 import Synchronization
 import Testing
 import Wire

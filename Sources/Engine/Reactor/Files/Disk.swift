@@ -43,7 +43,7 @@ package final class FolderClaim: Sendable {
     /// The folder, open; nil where there is nobody to keep out.
     private let descriptor: Int32?
 
-    init(descriptor: Int32? = nil) { self.descriptor = descriptor }
+    package init(descriptor: Int32? = nil) { self.descriptor = descriptor }
 
     deinit { if let descriptor { _ = close(descriptor) } }
 }

@@ -18,8 +18,10 @@
 
 /// An open file as other rings of the process can use it.
 package struct SharedFile: Sendable {
-    let number: Int32
-    var isDirect = false
+    package let number: Int32
+    var isDirect: Bool
+
+    package init(number: Int32, isDirect: Bool = false) { (self.number, self.isDirect) = (number, isDirect) }
 }
 
 /// What a file is opened for.

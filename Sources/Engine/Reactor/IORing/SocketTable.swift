@@ -210,7 +210,7 @@ struct SocketTable: ~Copyable {
 
 /// Counts a 24-bit generation up, leaving out 0.
 @inline(__always)
-func nextGeneration(_ generation: UInt32) -> UInt32 {
+package func nextGeneration(_ generation: UInt32) -> UInt32 {
     let next = (generation &+ 1) & 0xFF_FFFF
     return next == 0 ? 1 : next
 }

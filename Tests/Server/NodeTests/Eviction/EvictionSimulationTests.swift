@@ -1,5 +1,6 @@
 import Keyspace
 import Reactor
+import SimulatedIO
 import TestSupport
 import Testing
 

@@ -2,6 +2,7 @@ import Durability
 import Hooks
 import Journal
 import Reactor
+import SimulatedIO
 import TestSupport
 import Testing
 import Wire

@@ -2,6 +2,7 @@ import Glibc
 import Journal
 import Keyspace
 import Reactor
+import SimulatedIO
 import TestSupport
 import Testing
 import Wire

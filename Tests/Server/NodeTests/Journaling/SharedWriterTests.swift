@@ -1,5 +1,6 @@
 import Durability
 import Reactor
+import SimulatedIO
 import Testing
 import Wire
 

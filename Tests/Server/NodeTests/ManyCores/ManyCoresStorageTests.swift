@@ -2,6 +2,7 @@ import Configuration
 import Keyspace
 import MemoryBudget
 import Reactor
+import SimulatedIO
 import Testing
 
 @testable import Node

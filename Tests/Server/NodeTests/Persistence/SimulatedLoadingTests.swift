@@ -1,4 +1,5 @@
 import Reactor
+import SimulatedIO
 import Testing
 
 @testable import Node

@@ -13,6 +13,7 @@ import Wire
 @testable import Reactor
 
 @testable import Node
+@testable import SimulatedIO
 
 /// A whole node on one thread: every core's loop over a simulated ring, one turn at a time in an order that the seed
 /// decides. The same seed and the same test give the same trace.

@@ -1,5 +1,6 @@
 import Commands
 import Reactor
+import SimulatedIO
 import TestSupport
 import Testing
 

@@ -1,5 +1,6 @@
 import BasicContainers
 import Reactor
+import SimulatedIO
 import TestSupport
 import Testing
 import Wire

@@ -1,5 +1,6 @@
 import Journal
 import Reactor
+import SimulatedIO
 import Testing
 import Wire
 

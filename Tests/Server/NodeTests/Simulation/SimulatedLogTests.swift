@@ -1,6 +1,7 @@
 import Durability
 import Glibc
 import Reactor
+import SimulatedIO
 import TestSupport
 import Testing
 

@@ -1,6 +1,7 @@
 import Durability
 @testable import Configuration
 import Reactor
+import SimulatedIO
 import TestSupport
 import Testing
 

@@ -5,6 +5,7 @@ import Wire
 @testable import Configuration
 @testable import Node
 @testable import Reactor
+@testable import SimulatedIO
 
 /// Judges whether a copy of the data is a state of the history: it has a prefix of each key's versions, all or nothing of a request,
 /// and under strict order a prefix of each connection's writes.

@@ -1,6 +1,7 @@
 import Wire
 
 @testable import Reactor
+@testable import SimulatedIO
 
 /// A connection to a simulated node.
 final class Client {

@@ -9,6 +9,7 @@ import Wire
 @testable import Node
 @testable import Persistence
 @testable import Reactor
+@testable import SimulatedIO
 
 /// One core of a `Machine`. It is an object, so that other cores can run while it is in the middle of a turn.
 final class SimulatedCPU {

@@ -1,4 +1,5 @@
 import Reactor
+import SimulatedIO
 import Wire
 
 @testable import Bench

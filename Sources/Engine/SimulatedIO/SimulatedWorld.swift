@@ -1,3 +1,5 @@
+import Reactor
+
 /// What the simulated rings of one test share: time, chance, connections and wake-ups. One thread.
 ///
 /// A test makes a world, a `SimulatedRing` for each core, and peers; it runs the cores' loops one turn at a time, in

@@ -1,4 +1,5 @@
 import Glibc
+import Reactor
 
 /// A ring in a `SimulatedWorld`: the same protocol, no kernel, no waiting.
 ///

@@ -1,4 +1,5 @@
 import Glibc
+import Reactor
 
 /// A file that a simulated ring has open, or is opening.
 struct SimulatedFile {

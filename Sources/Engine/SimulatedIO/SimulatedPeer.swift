@@ -1,3 +1,5 @@
+import Reactor
+
 /// The client's end of a simulated connection.
 package final class SimulatedPeer {
     /// Bytes that the client has sent and the node has not yet received.

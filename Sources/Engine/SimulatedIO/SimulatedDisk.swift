@@ -1,4 +1,5 @@
 import Glibc
+import Reactor
 
 /// A disk that forgets: what was written and not synced may be lost or torn when the machine stops, and so may names
 /// that a folder's sync has not covered. Belongs to a `SimulatedWorld`; outlives it when a test goes on after a crash.
