@@ -36,7 +36,8 @@ let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 
 /// What features need that run no command on a shard. They compile beside Commands instead of after it.
 let besideCommands: [Target.Dependency] = [
-    "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "CommandSpecs", "Memcached",
+    "Bounds", "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "CommandSpecs",
+    "Memcached",
     "ReplicationProtocol", "ClusterProtocol", "Journal", "Hooks", "Links", "TLS", "Access", "Configuration",
     "Service", containers, logging,
 ]
@@ -112,7 +113,8 @@ let simulation: Target =
         exclude: ["Simulate.swift"],
         swiftSettings: house)
     : .executableTarget(
-        name: "simulate", dependencies: belowFeatures + features + ["Buffers", "Node", "NodeControl", "SimulatedIO"],
+        name: "simulate",
+        dependencies: belowFeatures + features + ["Buffers", "Node", "NodeControl", "SimulatedIO"],
         path: "Tests/Server/SimulationTests",
         exclude: ["JudgeTests.swift", "PinnedSeedTests.swift", "SimulationTests.swift"], swiftSettings: house)
 
@@ -170,6 +172,7 @@ let package = Package(
             ]),
 
         // The layers, bottom to top. Arrows point down only.
+        module("Engine/Bounds", for: .speed),
         module("Engine/Memory", ["CShims"], for: .speed),
         module("Engine/Wire", ["CShims"], for: .speed),
         module("Engine/Reactor", ["CShims", containers], for: .speed),
@@ -182,18 +185,20 @@ let package = Package(
         module("Engine/Memcached", ["Wire"], for: .speed),
         module("Engine/CommandSpecs", ["CacheTables", "Wire"], for: .speed),
         module(
-            "Engine/Commands", ["CacheTables", "CommandSpecs", "Durability", "Keyspace", "Memcached", "Wire"],
+            "Engine/Commands",
+            ["Bounds", "CacheTables", "CommandSpecs", "Durability", "Keyspace", "Memcached", "Wire"],
             for: .speed),
 
         // It needs no CommandSpecs. But SwiftPM would otherwise compile the protocols before the longest chain of modules, not beside it.
         module("Protocols/ReplicationProtocol", ["CommandSpecs", "Wire"], for: .speed),
         module("Protocols/ClusterProtocol", ["ReplicationProtocol", "Wire"], for: .speed),
 
-        module("Platform/Journal", ["Wire"], for: .speed),
+        module("Platform/Journal", ["Bounds", "Wire"], for: .speed),
         module("Platform/TLS", ["COpenSSL", "Reactor", "Wire"], for: .speed),
         module("Platform/Access", ["COpenSSL", "CommandSpecs", "Wire"], for: .speed),
         module(
-            "Platform/Configuration", ["Access", "CommandSpecs", "Durability", "Keyspace", "Wire"], for: .nothing),
+            "Platform/Configuration", ["Access", "CommandSpecs", "Durability", "Keyspace", "Wire"],
+            for: .nothing),
         module(
             "Platform/Hooks",
             [
@@ -223,7 +228,8 @@ let package = Package(
         module("Features/Scripting", belowFeatures + ["CLua"], for: .speed),
 
         module(
-            "Server/Buffers", ["CommandSpecs", "Hooks", "Keyspace", "Reactor", "Wire", containers], for: .speed),
+            "Server/Buffers", ["Bounds", "CommandSpecs", "Hooks", "Keyspace", "Reactor", "Wire", containers],
+            for: .speed),
         module("Server/Node", belowFeatures + features + ["Buffers"], for: .eventLoop),
         module("Server/NodeControl", belowFeatures + features + ["Buffers", "Node"], for: .eventLoop),
         module(
@@ -234,7 +240,10 @@ let package = Package(
         module("Tools/Etcd", ["CCurl", "Reactor", "Wire"], for: .nothing),
         module(
             "Tools/Backup",
-            ["COpenSSL", "CommandSpecs", "Commands", "Durability", "Keyspace", "Reactor", "ReplicationProtocol", "Wire"],
+            [
+                "COpenSSL", "CommandSpecs", "Commands", "Durability", "Keyspace", "Reactor",
+                "ReplicationProtocol", "Wire",
+            ],
             for: .size),
         module(
             "Tools/ClusterAdmin",
@@ -249,7 +258,8 @@ let package = Package(
         module(
             "Tools/Import",
             [
-                "Admin", "Backup", "ClusterAdmin", "CommandSpecs", "Commands", "Configuration", "Durability", "Memcached",
+                "Admin", "Backup", "ClusterAdmin", "CommandSpecs", "Commands", "Configuration", "Durability",
+                "Memcached",
                 "Reactor",
                 "ReplicationProtocol", "Service", "TLS", "Wire",
             ], for: .size),
@@ -257,7 +267,8 @@ let package = Package(
         module(
             "Tools/Proxy",
             [
-                "Access", "Admin", "CShims", "CacheTables", "ClusterAdmin", "CommandSpecs", "Commands", "Configuration",
+                "Access", "Admin", "CShims", "CacheTables", "ClusterAdmin", "CommandSpecs", "Commands",
+                "Configuration",
                 "Etcd",
                 "Hooks", "Keyspace", "Links",
                 "Memcached", "Monitoring",
@@ -266,7 +277,8 @@ let package = Package(
         module(
             "Tools/Bench",
             [
-                "ClusterAdmin", "CommandSpecs", "Commands", "Configuration", "TLS", "Wire", "Reactor", containers,
+                "ClusterAdmin", "CommandSpecs", "Commands", "Configuration", "TLS", "Wire", "Reactor",
+                containers,
                 serverOnly("Histogram", package: "hdrhistogram-swift"),
             ], for: .speed),
 
@@ -313,7 +325,9 @@ let package = Package(
             swiftSettings: house),
         .executableTarget(
             name: "many-cores",
-            dependencies: ["Node", "NodeControl", "PerfSupport", "Reactor", "Service", "SimulatedIO", "Wire"],
+            dependencies: [
+                "Node", "NodeControl", "PerfSupport", "Reactor", "Service", "SimulatedIO", "Wire",
+            ],
             path: "perf/many-cores", exclude: ["README.md", "count"], swiftSettings: house),
 
         // Tests mirror Sources/ by layer and name.

@@ -20,6 +20,7 @@ import Testing
     @Test func unsafeListIsNeeded() { expectNone(Rules.unsafeListIsNeeded(tree.sources)) }
     @Test func bannedCallsAreNotMade() { expectNone(Rules.bannedCallsAreNotMade(tree.sources)) }
     @Test func limitsAreDividedInOnePlace() { expectNone(Rules.limitsAreDividedInOnePlace(tree.sources)) }
+    @Test func boundsSayWhetherTheyVary() { expectNone(Rules.boundsSayWhetherTheyVary(tree.sources)) }
     @Test func nothingIsLeftOver() { expectNone(Rules.nothingIsLeftOver(tree.sources)) }
     @Test func filesAreShort() { expectNone(Rules.filesAreShort(tree.sources)) }
     @Test func requestPathStaysSmall() { expectNone(Rules.requestPathStaysSmall(tree.sources)) }

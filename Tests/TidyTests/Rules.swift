@@ -3,7 +3,8 @@
 enum Rules {
     /// What a feature may import: the layers below it, and so neither Node nor another feature.
     private static let belowFeatures: Set<String> = [
-        "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "CommandSpecs", "Commands", "Memcached",
+        "Bounds", "CShims", "Wire", "Reactor", "CacheTables", "Keyspace", "Durability", "CommandSpecs",
+        "Commands", "Memcached",
         "ReplicationProtocol",
         "ClusterProtocol", "Journal", "TLS", "Access", "Configuration", "Service", "Hooks", "Links",
         "BasicContainers",
@@ -30,8 +31,11 @@ enum Rules {
         "NodeControl": belowFeatures.union(features).union(["Buffers", "Node"]),
         "NodeProgram": belowFeatures.union(["Admin", "Monitoring", "Node", "NodeControl", "Persistence"]),
         "CacheTables": ["Glibc", "Synchronization", "Wire"],
+        "Bounds": ["Glibc"],
         "CommandSpecs": ["CacheTables", "Wire"],
-        "Commands": ["CacheTables", "CommandSpecs", "Durability", "Glibc", "Keyspace", "Memcached", "Wire"],
+        "Commands": [
+            "Bounds", "CacheTables", "CommandSpecs", "Durability", "Glibc", "Keyspace", "Memcached", "Wire",
+        ],
         "Durability": ["CShims", "CacheTables", "Keyspace", "Wire"],
         "Keyspace": ["CacheTables", "Glibc", "Memory", "Synchronization"],
         "Memory": ["CShims", "Glibc", "Synchronization"],
@@ -46,14 +50,16 @@ enum Rules {
             "Access", "CommandSpecs", "Durability", "Glibc", "Keyspace", "Synchronization", "Wire",
         ],
         "Hooks": [
-            "CLua", "CShims", "CacheTables", "ClusterProtocol", "CommandSpecs", "Durability", "Glibc", "Journal",
+            "CLua", "CShims", "CacheTables", "ClusterProtocol", "CommandSpecs", "Durability", "Glibc",
+            "Journal",
             "Keyspace", "Reactor", "Synchronization", "Wire",
         ],
         "Links": ["CShims", "ClusterProtocol", "Glibc", "Hooks", "Reactor", "Synchronization", "Wire"],
         "Buffers": [
-            "BasicContainers", "CommandSpecs", "Hooks", "Keyspace", "Reactor", "Synchronization", "Wire",
+            "BasicContainers", "Bounds", "CommandSpecs", "Hooks", "Keyspace", "Reactor", "Synchronization",
+            "Wire",
         ],
-        "Journal": ["Glibc", "Synchronization", "Wire"],
+        "Journal": ["Bounds", "Glibc", "Synchronization", "Wire"],
         "Service": [
             "BasicContainers", "CShims", "CommandSpecs", "Configuration", "Glibc", "Keyspace", "Logging",
             "Reactor", "Synchronization", "TLS",
@@ -159,8 +165,11 @@ enum Rules {
     }
 
     /// Where `unsafe` may stand: whole modules, and single files with the reason.
-    static let unsafeModules: Set<String> = ["Memory", "Reactor", "SimulatedIO", "Keyspace", "TLS", "Scripting"]
+    static let unsafeModules: Set<String> = [
+        "Memory", "Reactor", "SimulatedIO", "Keyspace", "TLS", "Scripting",
+    ]
     static let unsafeFiles: [String: String] = [
+        "Bounds/SmallBounds.swift": "a thread's own pointer, in debug builds",
         "Wire/ByteBuffer.swift": "the one growable buffer under everything that is written",
         "Wire/Slot.swift": "the checksum in C takes an address",
         "Wire/RequestParser/RequestParser+Whole.swift": "loads from a range that has been checked once",

@@ -20,6 +20,23 @@ import Testing
         )
     }
 
+    @Test func aBoundThatDoesNotSayWhetherItVaries() {
+        let text = """
+            static let countMax = 256
+            private static var bytesMax: Int { 64 << 10 }
+            if buffer.capacity <= 1 << 18 { keep() }
+            static let stored = Bound.varied(8, atLeast: 1)
+            static var varied: Int { 1 << Bound.varied(6, atLeast: 2) }
+            static var fixed: Int { Bound.fixed(16, .scale) }
+            if count > Bound.varied(64, atLeast: 1), count > 1 { keep() }
+            """
+        let places = Rules.boundsSayWhetherTheyVary([file("Sources/Server/Node/A.swift", text)]).map {
+            $0.split(separator: ":")[1]
+        }
+        #expect(places == ["1", "2", "3", "4"])
+        #expect(Rules.boundsSayWhetherTheyVary([file("Sources/Tools/Bench/A.swift", text)]).isEmpty)
+    }
+
     @Test func anUpwardImport() {
         #expect(
             Rules.importsStayInBorders([

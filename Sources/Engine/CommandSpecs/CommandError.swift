@@ -99,7 +99,9 @@ package enum CommandError: Error, BitwiseCopyable {
 }
 
 extension CommandError {
-    package static var misplacedNoValues: CommandError { .message("ERR NOVALUES option can only be used in HSCAN") }
+    package static var misplacedNoValues: CommandError {
+        .message("ERR NOVALUES option can only be used in HSCAN")
+    }
 
     /// The value that a command would build is larger than `maxmemory`.
     package static var exceedsMemory: CommandError {

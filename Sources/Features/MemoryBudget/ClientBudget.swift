@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 
 /// What one core's clients take of `maxmemory-clients`. Lives on one core.
@@ -18,7 +19,7 @@ package struct ClientBudget {
     package init() {}
 
     /// As much as a core's receive buffers hold by default, which can arrive before receiving is paused.
-    package static var backlogBytesMax: Int { 32 << 20 }
+    package static var backlogBytesMax: Int { Bound.varied(32 << 20, atLeast: 1024) }
 
     /// Notes how much input of a connection waits for the node, and returns how much of that is exempt from the limit.
     ///

@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Reactor
@@ -71,10 +72,10 @@ package struct CoreMemory {
     private var bytesAtPeakUpdate = 0
 
     /// Growth after which the peak is updated before the next tick: large values come and go within a second.
-    private static let growthWorthNoting = 1 << 20
-    private static let arrivingBytesMin = 64 << 10
+    private static var growthWorthNoting: Int { Bound.varied(1 << 20, atLeast: 256) }
+    private static var arrivingBytesMin: Int { Bound.varied(64 << 10, atLeast: 128) }
     /// While keys are evicted, the clients' bytes are counted at least so often.
-    private static let countNanos: UInt64 = 10_000_000
+    private static var countNanos: UInt64 { Bound.varied(10_000_000, atLeast: 50_000) }
 
     package init(id: CoreID, node: NodeMemory) {
         (self.id, self.node) = (id, node)
@@ -192,7 +193,7 @@ package struct CoreMemory {
         return last > 0 && instant.nanoseconds < last + Self.copyNanos
     }
 
-    private static var copyNanos: UInt64 { 1_000_000_000 }
+    private static var copyNanos: UInt64 { Bound.fixed(1_000_000_000, .scale) }
 
     // MARK: Clients
 

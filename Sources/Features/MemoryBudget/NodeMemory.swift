@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Synchronization
 
@@ -47,7 +48,7 @@ package final class NodeMemory: Sendable {
     private let paddingAfter = SIMD8<UInt64>()
 
     /// Bytes that a core holds back without a limit, where only the peak reads the totals.
-    static let stepWithoutLimit = 64 << 10
+    static var stepWithoutLimit: Int { Bound.varied(64 << 10, atLeast: 64) }
 
     package init(coreCount: Int, containerBytes: Int = .max) {
         self.containerBytes = containerBytes

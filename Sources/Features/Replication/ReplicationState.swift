@@ -1,3 +1,4 @@
+import Bounds
 import CacheTables
 import Configuration
 import Hooks
@@ -66,7 +67,7 @@ package struct ReplicationState: ~Copyable {
     let logger: Logger
 
     /// Milliseconds between two checks of time-outs.
-    static var tickMillis: Int64 { 100 }
+    static var tickMillis: Int64 { Bound.varied(100, atLeast: 5) }
 
     /// - Parameter stripeWidth: nil outside cluster mode.
     package init(

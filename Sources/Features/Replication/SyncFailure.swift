@@ -1,3 +1,4 @@
+import Bounds
 import ReplicationProtocol
 import Wire
 
@@ -9,7 +10,7 @@ struct SyncFailure: Sendable {
     let reason: String
     let at: Int64
 
-    private static let shownMillis: Int64 = 60_000
+    private static var shownMillis: Int64 { Bound.fixed(60_000, .reporting) }
 
     /// It counts for a minute, and for as long as the next attempt takes.
     func isCurrent(at now: Int64, roster: ReplicaRoster, isReceiving: Bool) -> Bool {

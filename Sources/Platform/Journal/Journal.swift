@@ -1,6 +1,7 @@
 // Journal: the ordered stream of a node's writes, in Redis's replication format. Every core appends to it; the AOF and
 // each replica read it through a cursor. It knows bytes and offsets, not commands.
 
+import Bounds
 import Glibc
 import Synchronization
 import Wire
@@ -241,7 +242,9 @@ package final class Journal: Sendable {
     package var slowestPosition: Int64? { withStore { $0.slowestPosition } }
 
     /// How much a consumer that is so far behind should read in a turn. A fixed amount would fall behind a node that writes more.
-    package static func sliceBytes(forLag lag: Int64) -> Int { Int(min(max(128 << 10, lag / 8), 8 << 20)) }
+    package static func sliceBytes(forLag lag: Int64) -> Int {
+        Int(min(max(Bound.varied(128 << 10, atLeast: 64), lag / 8), Bound.varied(8 << 20, atLeast: 64)))
+    }
 
     package func close(_ cursor: Cursor) { withStore { $0.close(cursor, front) } }
 

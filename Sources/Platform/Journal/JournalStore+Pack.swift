@@ -1,3 +1,4 @@
+import Bounds
 import Wire
 
 /// How far the backlog has been packed.
@@ -15,11 +16,11 @@ struct BacklogPacking: ~Copyable, Sendable {
     var scratch = ByteBuffer()
 
     /// A larger gap is left behind, which wastes parts of two segments.
-    static var gapBytesMax: Int64 { 4 << 20 }
+    static var gapBytesMax: Int64 { Bound.varied(4 << 20, atLeast: 64) }
     /// A longer run is not worth moving.
-    static var runBytesMax: Int64 { 4 * Segment.bytes }
+    static var runBytesMax: Int64 { Bound.varied(4, atLeast: 1) * Segment.bytes }
     /// The most that is moved under one lock; a run counts for 64 bytes more. It is several times what is appended between two calls.
-    static var sliceBytes: Int64 { 16 * Segment.bytes }
+    static var sliceBytes: Int64 { Bound.varied(16, atLeast: 1) * Segment.bytes }
 }
 
 extension JournalStore {

@@ -1,3 +1,4 @@
+import Bounds
 import Synchronization
 
 /// Hands out the journal's positions. Shared by all cores.
@@ -11,7 +12,7 @@ import Synchronization
 @usableFromInline
 struct Reservations: ~Copyable, Sendable {
     /// Those of each audience: one for each of the first 16 databases, and one for when none of those is selected.
-    @inlinable static var countersPerAudience: Int { 17 }
+    @inlinable static var countersPerAudience: Int { Bound.fixed(17, .scale) }
 
     private let paddingBefore = SIMD8<UInt64>()
     /// The counter that was opened last.

@@ -1,3 +1,4 @@
+import Bounds
 import Synchronization
 import Wire
 
@@ -11,8 +12,8 @@ import Wire
 /// what lies between its cursor and the commit point, and a segment is discarded only behind all cursors and that point.
 @safe
 struct Segment: @unchecked Sendable {
-    static var bytes: Int64 { 64 << 10 }
-    static var markGap: Int64 { 8 << 10 }
+    static var bytes: Int64 { markGap << Bound.varied(3, atLeast: 0) }
+    static var markGap: Int64 { 1 << Bound.varied(13, atLeast: 5) }
 
     fileprivate let base: UnsafeMutableRawPointer
 

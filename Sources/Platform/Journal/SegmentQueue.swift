@@ -1,9 +1,11 @@
+import Bounds
+
 /// The journal's segments, by number. Used under the journal's lock.
 ///
 /// A discarded segment goes to the far end, ahead of the writers, so that they find their memory without the lock.
 struct SegmentQueue: ~Copyable, Sendable {
     /// Segments kept ahead of the journal's end; more are freed.
-    private static var spareMax: Int64 { 16 }
+    private static var spareMax: Int64 { Bound.varied(16, atLeast: 1) }
 
     /// Nil before `head`, in a gap of the backlog, and where a range is reserved whose writer has not got that far.
     private var segments: [Segment?] = []

@@ -1,3 +1,4 @@
+import Bounds
 import Synchronization
 import Wire
 
@@ -23,15 +24,18 @@ package final class SnapshotPipe: Sendable {
 
     /// A reader spools what it has not read beyond this. It is more than `isFull`, so the walk itself is not spooled, unless
     /// writes wait: a large key goes in only while the pipe is not full, and their old values queue behind it.
-    package var unspooledBytesMax: Int { congestedCores.load(ordering: .relaxed) > 0 ? 4 << 20 : 12 << 20 }
+    package var unspooledBytesMax: Int {
+        (congestedCores.load(ordering: .relaxed) > 0 ? 1 : 3) * Self.stepBytes
+    }
+    private static var stepBytes: Int { Bound.varied(4 << 20, atLeast: 16 << 10) }
 
     package init() {}
 
     /// Bytes written so far.
     package var count: Int { Int(bytes.end) }
     package var state: State { status.load(ordering: .acquiring) }
-    package var isFull: Bool { unreadBytes > 8 << 20 }
-    package var isOverfull: Bool { unreadBytes > 16 << 20 }
+    package var isFull: Bool { unreadBytes > 2 * Self.stepBytes }
+    package var isOverfull: Bool { unreadBytes > 4 * Self.stepBytes }
     /// What the slowest reader has not read.
     package var unreadBytes: Int {
         let position = slowest.load(ordering: .acquiring)

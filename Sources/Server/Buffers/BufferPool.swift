@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Wire
 
 /// Buffers of one core, for replies and large requests, between two uses. Lives on one core.
@@ -12,15 +13,15 @@ import Wire
 @usableFromInline
 package struct BufferPool: ~Copyable {
     /// Buffers above this size are freed.
-    @inlinable package static var capacityMax: Int { 4 << 20 }
+    @inlinable package static var capacityMax: Int { Bound.varied(4 << 20, atLeast: 128) }
     /// Bytes kept at most, of a node without a limit.
-    package static let bytesMax = 16 << 20
+    package static var bytesMax: Int { Bound.varied(16 << 20, atLeast: 1024) }
     /// Bytes that are never trimmed.
-    package static let bytesNeverTrimmed = 512 << 10
+    package static var bytesNeverTrimmed: Int { Bound.varied(512 << 10, atLeast: 1) }
     /// Buffers up to this size are never too large.
-    package static let capacityAlwaysWorth = 64 << 10
+    package static var capacityAlwaysWorth: Int { Bound.varied(64 << 10, atLeast: 64) }
     /// Buffers kept at most.
-    @inlinable package static var countMax: Int { 1024 }
+    @inlinable package static var countMax: Int { Bound.varied(1024, atLeast: 1) }
 
     @usableFromInline var buffers = UniqueArray<ByteBuffer>()
     /// Bytes of all buffers here.

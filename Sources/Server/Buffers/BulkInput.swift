@@ -1,14 +1,15 @@
+import Bounds
 import Reactor
 import Wire
 
 /// Sizes for input that is received straight into the buffer of its connection.
 package enum BulkInput {
     /// An argument of so many bytes is worth a receive of its own.
-    package static let bytesMin = 32 << 10
+    package static var bytesMin: Int { Bound.varied(32 << 10, atLeast: 64) }
     /// A buffer grows by no more than this ahead of the bytes that have come.
-    package static let receiveBytesMax = 256 << 10
+    package static var receiveBytesMax: Int { Bound.varied(256 << 10, atLeast: 256) }
     /// A connection stops receiving for the turn after so many bytes.
-    package static let turnBytesMax = 1 << 20
+    package static var turnBytesMax: Int { Bound.varied(1 << 20, atLeast: 256) }
 }
 
 extension ByteBuffer {

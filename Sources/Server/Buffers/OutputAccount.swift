@@ -1,3 +1,4 @@
+import Bounds
 import Synchronization
 import Wire
 
@@ -12,10 +13,10 @@ package enum ClientLimit: UInt8 {
 /// Sizes of a client's unread output.
 @usableFromInline package enum OutputSize {
     /// Less than this is looked at once a second only.
-    @inlinable package static var worthChecking: Int { 64 << 10 }
+    @inlinable package static var worthChecking: Int { Bound.varied(64 << 10, atLeast: 32) }
     /// A client with so much is not worked for until it reads, unless its class has a limit in `client-output-buffer-limit`: then that
     /// decides, as in Redis. Enough to keep a fast network busy.
-    @inlinable package static var throttled: Int { 512 << 10 }
+    @inlinable package static var throttled: Int { Bound.varied(512 << 10, atLeast: 128) }
 }
 
 /// Bytes that all clients of the node take. Shared.
@@ -36,7 +37,7 @@ package final class ClientMemory: Sendable {
 /// shared connection gets an error in place of that reply, and is not marked.
 package final class OutputAccount: Sendable {
     /// Smaller changes are not written to memory that other cores read.
-    package static let granularity = 16 << 10
+    package static var granularity: Int { Bound.varied(16 << 10, atLeast: 16) }
 
     /// For replies that nobody will read: it never has room.
     package static let discarding: OutputAccount = {

@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Wire
 
 /// Keeps the replies of one connection in the order of its requests while some of them are computed on other
@@ -23,16 +24,16 @@ import Wire
 @usableFromInline
 package struct ReplyOrder: ~Copyable {
     /// Above this many places a connection's further requests wait in its query buffer, whatever the window.
-    @inlinable package static var capacity: Int { 4096 }
-    private static let windowAtFirst = 16
-    private static let depthStep = 16
+    @inlinable package static var capacity: Int { Bound.varied(4096, atLeast: 1) }
+    private static var windowAtFirst: Int { Bound.varied(16, atLeast: 1) }
+    private static var depthStep: Int { Bound.varied(16, atLeast: 1) }
     /// Bytes of replies that may be under way, judged by the latest, and at least as many of requests.
-    @inlinable static var windowBytes: Int { 256 << 10 }
+    @inlinable static var windowBytes: Int { Bound.varied(256 << 10, atLeast: 32) }
     /// As large as a single request counts.
-    @inlinable static var requestBytesMax: Int { 1 << 30 }
+    @inlinable static var requestBytesMax: Int { Bound.fixed(1 << 30, .scale) }
     /// Places, and bytes, that have left the queue and are not worth moving the others for.
-    private static let placesLeftMax = 256
-    private static let bytesLeftMax = 64 << 10
+    private static var placesLeftMax: Int { Bound.varied(256, atLeast: 1) }
+    private static var bytesLeftMax: Int { Bound.varied(64 << 10, atLeast: 1) }
 
     /// One request's place in the queue.
     @usableFromInline struct Place {
@@ -242,14 +243,14 @@ package struct ReplyOrder: ~Copyable {
     @inline(never)
     private mutating func dropAnsweredPlaces() {
         if head == end {
-            if places.capacity > 64 {
+            if places.capacity > Bound.varied(64, atLeast: 1) {
                 places = UniqueArray()
                 lastDepth = UInt8(clamping: (end + Self.depthStep - 1) / Self.depthStep)
             }
             (head, end) = (0, 0)
             heldBackUntil = nil
             window = min(UInt16(Self.capacity), 2 * window)
-            parked.removeAll(keepingCapacity: parked.capacity <= 4096)
+            parked.removeAll(keepingCapacity: parked.capacity <= Bound.varied(4096, atLeast: 1))
         } else if head > max(Self.placesLeftMax, count) {
             places.removeSubrange(0..<head)
             (head, end) = (0, end - head)

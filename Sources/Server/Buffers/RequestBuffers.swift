@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Wire
 
 /// The buffers in which large requests arrive, between two uses. Lives on one core.
@@ -7,10 +8,12 @@ import Wire
 /// that nothing counts, so these are mapped. They are kept while they are in demand, since new pages cost more than the request.
 package struct RequestBuffers: ~Copyable {
     /// The sizes of the requests that it serves. The C library maps a larger one's buffer by itself.
-    package static var sizes: Range<Int> { 128 << 10..<ByteBuffer.mappedMin }
+    package static var sizes: Range<Int> {
+        Bound.varied(128 << 10, atLeast: ByteBuffer.markableMin)..<ByteBuffer.mappedMin
+    }
     /// Room behind a request, for the beginning of the next.
-    private static var spareBytes: Int { 32 << 10 }
-    private static var countMax: Int { 1024 }
+    private static var spareBytes: Int { Bound.varied(32 << 10, atLeast: 1) }
+    private static var countMax: Int { Bound.varied(1024, atLeast: 1) }
     /// Tells its buffers from others. One that grows in another way loses that.
     private static var mark: UInt { .max }
 

@@ -26,6 +26,8 @@ enum Switch: String, CaseIterable, Sendable {
     case largeLimits
     /// `pipeline-order` is not set, which means `strictOrder` outside a cluster.
     case defaultOrder
+    /// Some of the node's internal bounds, or all, are small: `Scenario+Bounds.swift`.
+    case smallBounds
 
     static let drawnLast = allCases.drop { $0 != .loweredLimits }
     fileprivate static let delays: Set<Switch> = [
@@ -41,7 +43,7 @@ enum Switch: String, CaseIterable, Sendable {
         case .oneTag, .compression, .syncReplicas, .largeValues: 10
         case .cluster, .strictOrder, .replica, .keyGroup, .clockSteps, .leavingClients, .pauses: 6
         case .transactions, .scripts, .stalls, .slowCommands, .messages, .keptSteps, .busyReplies,
-            .repeatedKeys, .recounts, .defaultOrder:
+            .repeatedKeys, .recounts, .defaultOrder, .smallBounds:
             2
         case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies, .floods, .backgroundWrites,
             .slowDisk, .largeLimits:
@@ -58,12 +60,16 @@ struct Scenario: Sendable, CustomStringConvertible {
     var clients: Int
     var requests: Int
     var switches: Set<Switch>
+    /// With `smallBounds`: the only bounds that are small, with their values. If nil, the seed chooses.
+    var bounds: [String: Int]?
 
     /// As Swift source.
     var description: String {
         let names = Switch.allCases.filter(switches.contains).map { ".\($0)" }.joined(separator: ", ")
+        let small = bounds?.sorted { $0.key < $1.key }.map { "\"\($0)\": \($1)" }.joined(separator: ", ")
+        let rest = small.map { ", bounds: [\($0.isEmpty ? ":" : $0)]" } ?? ""
         return
-            "Scenario(seed: \(seed), cores: \(cores), clients: \(clients), requests: \(requests), switches: [\(names)])"
+            "Scenario(seed: \(seed), cores: \(cores), clients: \(clients), requests: \(requests), switches: [\(names)]\(rest))"
     }
 
     /// Whether a switch is on and can have an effect beside the others.

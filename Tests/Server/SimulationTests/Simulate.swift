@@ -10,6 +10,8 @@ import Reactor
         var goesOn = false
         var printsDigests = false
         var printsSituations = false
+        var printsBounds = false
+        var bounds: [String: Int]?
         var shrinkSeconds = 30.0
         /// The switches that are on or off whatever the seed says.
         var (with, without) = (Set<Switch>(), Set<Switch>())
@@ -22,7 +24,7 @@ import Reactor
         guard let options = parse(Array(CommandLine.arguments.dropFirst())) else {
             print(
                 "usage: Tests/simulate [--seconds N] [--seed FIRST] [--count N] [--shrink-seconds N] [--go-on] [--digests]"
-                    + " [--situations] [--with SWITCH]... [--without SWITCH]..."
+                    + " [--situations] [--with SWITCH]... [--without SWITCH]... [--bounds] [--bound NAME=VALUE]..."
             )
             exit(2)
         }
@@ -51,6 +53,18 @@ import Reactor
                 options.printsSituations = true
                 continue
             }
+            if name == "--bounds" {
+                options.printsBounds = true
+                continue
+            }
+            if name == "--bound" {
+                guard let parts = rest.popFirst()?.split(separator: "="), parts.count == 2,
+                    let value = Int(parts[1])
+                else { return nil }
+                options.bounds = (options.bounds ?? [:]).merging([String(parts[0]): value]) { $1 }
+                options.with.insert(.smallBounds)
+                continue
+            }
             if name == "--with" || name == "--without" {
                 guard let chosen = rest.popFirst().flatMap(Switch.init) else { return nil }
                 if name == "--with" { options.with.insert(chosen) } else { options.without.insert(chosen) }
@@ -77,12 +91,16 @@ import Reactor
         while runs < options.count, seconds - began < options.seconds, counts.isEmpty || options.goesOn {
             var scenario = Scenario(seed: options.seed + runs)
             scenario.switches = scenario.switches.union(options.with).subtracting(options.without)
+            scenario.bounds = options.bounds
             unsafe crashNote = Array("\nThe program has ended in: \(scenario)\n".utf8)
             (runs, requests) = (runs + 1, requests + scenario.requests)
             let digest = options.printsDigests ? Digest() : nil
-            let (findings, situations) = Simulation.outcome(of: scenario, digest: digest)
+            let (findings, situations, bounds) = Simulation.outcome(of: scenario, digest: digest)
             for (name, count) in situations where options.printsSituations {
                 print("seed \(scenario.seed), \(scenario.requests) requests, \(count) times: \(name)")
+            }
+            if options.printsBounds {
+                print("seed \(scenario.seed): " + bounds.map { "\($0)=\($1)" }.sorted().joined(separator: " "))
             }
             if let digest { print("digest \(scenario.seed) \(digest.text)") }
             guard let finding = findings.first else { continue }

@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Wire
 
@@ -44,24 +45,37 @@ final class Simulation {
     static func outcome(
         of scenario: Scenario, digest: Digest? = nil, doctor: (Simulation) throws -> Void = { _ in }
     )
-        -> (findings: [Finding], situations: [String: Int])
+        -> (findings: [Finding], situations: [String: Int], smallBounds: [String: Int])
     {
         let scheduler = Scheduler(seed: scenario.seed)
-        let findings: [Finding] = ThreadTime.use(scheduler) {
-            defer { (scheduler.actOutside, scheduler.afterTurn) = ({ nil }, { _ in }) }
-            let simulation: Simulation
-            do { simulation = try Simulation(scenario, scheduler, digest) } catch {
-                return [Finding(.unanswered, "the node does not start: \(error)")]
-            }
-            simulation.history.check {
-                try simulation.prepare()
-                try simulation.work()
-                try doctor(simulation)
-                try simulation.judge()
-            }
-            return simulation.history.findings
+        var small: [String: Int] = [:]
+        let bounds = SmallBounds { name, range in
+            let value = scenario.value(ofBound: name, in: range)
+            if value < range.upperBound { small[name] = min(value, small[name] ?? value) }
+            return value
         }
-        return (findings, scheduler.situations)
+        let found = bounds.use {
+            ThreadTime.use(scheduler) { findings(of: scenario, scheduler, digest, doctor) }
+        }
+        return (found, scheduler.situations, small)
+    }
+
+    private static func findings(
+        of scenario: Scenario, _ scheduler: Scheduler, _ digest: Digest?,
+        _ doctor: (Simulation) throws -> Void
+    ) -> [Finding] {
+        defer { (scheduler.actOutside, scheduler.afterTurn) = ({ nil }, { _ in }) }
+        let simulation: Simulation
+        do { simulation = try Simulation(scenario, scheduler, digest) } catch {
+            return [Finding(.unanswered, "the node does not start: \(error)")]
+        }
+        simulation.history.check {
+            try simulation.prepare()
+            try simulation.work()
+            try doctor(simulation)
+            try simulation.judge()
+        }
+        return simulation.history.findings
     }
 
     private init(_ scenario: Scenario, _ scheduler: Scheduler, _ digest: Digest?) throws {

@@ -71,7 +71,8 @@ extension CommandBody {
         // Sets
         case .sadd: body.runs(Sets.sadd)
         case .scard: body.runs(Sets.scard)
-        case .sdiff, .sdiffstore, .sinter, .sintercard, .sinterstore, .sunion, .sunionstore: body.spans(SetAlgebra.self)
+        case .sdiff, .sdiffstore, .sinter, .sintercard, .sinterstore, .sunion, .sunionstore:
+            body.spans(SetAlgebra.self)
         case .sismember, .smismember: body.runs(Sets.sismember)
         case .smembers: body.runs(Sets.smembers)
         case .smove: body.spans(SetMove.self)
@@ -88,11 +89,13 @@ extension CommandBody {
         case .zadd, .zincrby: body.runs(SortedSets.zadd)
         case .zcard: body.runs(SortedSets.zcard)
         case .zcount, .zlexcount: body.runs(SortedSets.zcount)
-        case .zdiff, .zdiffstore, .zinter, .zintercard, .zinterstore, .zunion, .zunionstore: body.spans(SetAlgebra.self)
+        case .zdiff, .zdiffstore, .zinter, .zintercard, .zinterstore, .zunion, .zunionstore:
+            body.spans(SetAlgebra.self)
         case .zmscore, .zscore: body.runs(SortedSets.zscore)
         case .zpopmax, .zpopmin: body.runs(SortedSets.zpop)
         case .zrandmember: body.runs(SortedSets.zrandmember)
-        case .zrange, .zrangebylex, .zrangebyscore, .zrevrange, .zrevrangebylex, .zrevrangebyscore: body.runs(SortedRange.run)
+        case .zrange, .zrangebylex, .zrangebyscore, .zrevrange, .zrevrangebylex, .zrevrangebyscore:
+            body.runs(SortedRange.run)
         case .zrangestore: body.spans(SortedRange.self)
         case .zrank, .zrevrank: body.runs(SortedSets.zrank)
         case .zrem: body.runs(Sets.remove)
@@ -108,7 +111,8 @@ extension CommandBody {
         case .xlen: body.runs(Streams.xlen)
         case .xpending: body.runs(Streams.xpending)
         case .xrange, .xrevrange: body.runs(Streams.xrange)
-        case .xread, .xreadgroup: body.runs(StreamRead.run).spans(StreamRead.self).blocks(when: StreamRead.blocks)
+        case .xread, .xreadgroup:
+            body.runs(StreamRead.run).spans(StreamRead.self).blocks(when: StreamRead.blocks)
         case .xsetid: body.runs(Streams.xsetid)
         case .xtrim: body.runs(Streams.xtrim)
         case .xackdel, .xdelex: body.runs(Streams.xdelex)

@@ -1,3 +1,4 @@
+import Bounds
 import Reactor
 
 /// What one core spends on compacting its shard. Lives on one core.
@@ -21,21 +22,21 @@ struct CompactionWork {
     var wastedBytesBefore = 0
 
     /// A slice takes so long at least, and at most.
-    static let sliceMicros: Int64 = 100
-    static let sliceMicrosMax: Int64 = 1000
+    static var sliceMicros: Int64 { Bound.varied(100, atLeast: 5) }
+    static var sliceMicrosMax: Int64 { Bound.varied(1000, atLeast: 100) }
     /// Units of work between two looks at the clock: some microseconds.
-    static let unitsPerLook = 1024
+    static var unitsPerLook: Int { Bound.varied(1024, atLeast: 1) }
     /// A pass that ended is not followed by another for so long: what it left will not have changed.
-    static let pauseMillis: UInt64 = 100
+    static var pauseMillis: UInt64 { Bound.varied(100, atLeast: 1) }
 
     /// The shortest pass that is logged, the time between its progress lines, and the time before another pass is logged: under
     /// many writes one pass follows the other.
-    static let reportMillisMin: UInt64 = 1000
-    static let reportMillis: UInt64 = 10_000
-    static let reportPauseMillis: UInt64 = 60_000
+    static var reportMillisMin: UInt64 { Bound.fixed(1000, .reporting) }
+    static var reportMillis: UInt64 { Bound.fixed(10_000, .reporting) }
+    static var reportPauseMillis: UInt64 { Bound.fixed(60_000, .reporting) }
 
     /// Huge pages made ahead of what is used, where memory is to be tight.
-    static let bytesAhead = 8 << 20
+    static var bytesAhead: Int { Bound.fixed(8 << 20, .notSimulated) }
 
     /// How long the next slice takes: its part of the time since the last, where turns are long.
     func sliceMicros(at now: Instant) -> Int64 {

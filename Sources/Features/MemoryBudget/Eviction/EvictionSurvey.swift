@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 
 /// A sample of each core's keys, and what follows from them: which cores hold the keys that one cache would evict. Pure.
@@ -99,7 +100,7 @@ struct EvictionSurvey: Sendable {
         return Terms(bar: bar, portion: Int(portion))
     }
 
-    private static var keysPerPortion: Double { 16 }
+    private static var keysPerPortion: Double { Double(Bound.varied(16, atLeast: 1)) }
 
     /// The entry at which so many keys are reached, from the highest score down; the keys before its score, and those with it.
     /// Quickselect: a sort would cost three times as much, and allocate.

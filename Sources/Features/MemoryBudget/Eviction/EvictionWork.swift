@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Reactor
 
@@ -41,21 +42,21 @@ struct EvictionWork {
     var exceededNanos: UInt64 = 0
 
     /// What writes may spend on eviction in one turn, so that its replies can be sent.
-    static let microsPerTurn: Int64 = 1000
+    static var microsPerTurn: Int64 { Bound.varied(1000, atLeast: 20) }
     /// What is evicted without a look at the clock: some milliseconds of small keys.
-    static let untimedBytesMax = 1 << 20
+    static var untimedBytesMax: Int { Bound.varied(1 << 20, atLeast: 128) }
     /// After so long without progress, as behind a core that stands still, a waiting write evicts any of its own core's keys.
-    static let stallMillis: UInt64 = 100
+    static var stallMillis: UInt64 { Bound.varied(100, atLeast: 2) }
     /// How long writes wait at most for other cores that evict nothing.
-    static let waitMillisMax: UInt64 = 5000
+    static var waitMillisMax: UInt64 { Bound.fixed(5000, .promised) }
     /// So many times an owner searches for `microsPerTurn` for a group's rare keys, before it refuses a write.
-    static let searchesMax = 100
+    static var searchesMax: Int { Bound.fixed(100, .promised) }
     /// Above the limit, a core checks at least this often for an excess that no core owes.
-    static let lookMillis: UInt64 = 20
+    static var lookMillis: UInt64 { Bound.varied(20, atLeast: 1) }
     /// Keys evicted between two looks at the clock.
-    static let keysPerLook = 8
+    static var keysPerLook: Int { Bound.varied(8, atLeast: 1) }
     /// A run of eviction ends after it has skipped so many keys.
-    static let skippedMax = 32
+    static var skippedMax: Int { Bound.varied(32, atLeast: 1) }
 
     /// Steps of the golden ratio cover the shares more evenly than random numbers do.
     mutating func nextPlace() -> UInt32 {

@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Reactor
@@ -116,5 +117,5 @@ extension Evictor {
         if left < portion { work.pending = max(work.pending + left, -thresholds.credit) }
     }
 
-    private static var drawsMax: Int { 32 }
+    private static var drawsMax: Int { Bound.varied(32, atLeast: 1) }
 }

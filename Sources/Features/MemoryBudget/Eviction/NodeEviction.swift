@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Synchronization
@@ -46,7 +47,7 @@ final class NodeEviction: Sendable {
 
     var coreCount: Int { accounts.count }
 
-    private static var whole: Int { 1 << 30 }
+    private static var whole: Int { Bound.fixed(1 << 30, .scale) }
 
     init(coreCount: Int, bell: (bells: DebtBells, group: Int)? = nil) {
         self.bell = bell

@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 
 /// How many bytes eviction leaves in a shard that nears the end of its address space. Pure.
@@ -9,7 +10,7 @@ struct ShardLevel {
     private var lowered: Int?
 
     /// So many bytes of writes raise the level by one.
-    private static var writtenPerByte: Int { 8 }
+    private static var writtenPerByte: Int { Bound.fixed(8, .scale) }
 
     func bytes(in space: Thresholds) -> Int { lowered ?? space.fullShard }
 

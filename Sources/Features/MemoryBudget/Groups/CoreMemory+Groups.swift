@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Reactor
@@ -5,7 +6,7 @@ import Reactor
 // The limits of key groups. A `max` is an `Evictor` over the group's keys. A reserve is a floor, which the shard keeps in the node's eviction.
 extension CoreMemory {
     /// Groups that the rotation looks at in a millisecond.
-    private static var groupsPerRotation: Int { 32 }
+    private static var groupsPerRotation: Int { Bound.varied(32, atLeast: 1) }
 
     /// Takes over the shard's rules if they are new.
     package mutating func followGroups(of shard: inout Shard, isEnforcing: Bool, at instant: Instant) {

@@ -1,3 +1,4 @@
+import Bounds
 import Configuration
 import Durability
 import Glibc
@@ -39,7 +40,7 @@ package final class AOFFolder: Sendable {
     private let claimed = Mutex<(path: String, claim: FolderClaim)?>(nil)
 
     /// With more generations of incremental files than this, an automatic rewrite replaces them with one.
-    package static let generationsMax = 64
+    package static var generationsMax: Int { Bound.fixed(64, .promised) }
 
     /// Does not create the directory, which need not exist yet.
     package init(name: String, names: LogNames, disk: any Disk, manifest: LogManifest = LogManifest()) {

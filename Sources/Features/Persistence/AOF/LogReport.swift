@@ -1,3 +1,4 @@
+import Bounds
 import Durability
 import Logging
 import Reactor
@@ -274,7 +275,7 @@ package struct LogInspector {
     }
 
     /// Bytes read at a time.
-    private static let blockBytes = 4 << 20
+    private static var blockBytes: Int { Bound.fixed(4 << 20, .notSimulated) }
 
     func inspectRecords(_ file: LogReport.File, _ progress: InspectionProgress? = nil) -> LogReport.File {
         var file = file

@@ -1,3 +1,5 @@
+import Bounds
+
 /// Decides when the AOF is large enough for an automatic rewrite. Pure.
 package struct RewriteRule {
     /// `auto-aof-rewrite-percentage`; 0: never.
@@ -9,14 +11,14 @@ package struct RewriteRule {
 
     /// An AOF that is this many times larger than the data in memory holds mostly obsolete writes. A new base file never reaches the
     /// factor: its longest encoding of a number is three times the size in memory.
-    static let wasteFactor = 4
+    static var wasteFactor: Int { Bound.fixed(4, .scale) }
 
     /// For so long, the AOF keeps what a flush has deleted, so that an operator can undo a mistake.
-    static let undoSeconds: Int64 = 3600
+    static var undoSeconds: Int64 { Bound.fixed(3600, .promised) }
 
     /// The minimum time between the starts of two automatic rewrites. Without it, a small data set under heavy writes would be
     /// rewritten every second, at a tenth of a core's time, only to keep the AOF below a few hundred megabytes.
-    package static let pauseSeconds: Int64 = 5
+    package static var pauseSeconds: Int64 { Bound.fixed(5, .promised) }
 
     /// Seconds before the next attempt. Each failure leaves an incremental file, so the pause grows: to a minute after the fourth
     /// failure, then doubling up to an hour. It stays at a minute while writes are refused, since they may be waiting for a rewrite.

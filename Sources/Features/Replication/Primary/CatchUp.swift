@@ -1,3 +1,4 @@
+import Bounds
 import Configuration
 import Hooks
 import Journal
@@ -21,7 +22,7 @@ final class CatchUp {
     var overflow: (bytes: Int, at: Int64)?
 
     /// The journal keeps so much of the stream in memory.
-    static let lagBytesMax = 8 << 20
+    static var lagBytesMax: Int { Bound.varied(8 << 20, atLeast: 1024) }
 
     init(_ shared: SharedReplication, disk: any Disk) {
         let folder = workingFolder()

@@ -1,3 +1,4 @@
+import Bounds
 import Configuration
 import Hooks
 import Journal
@@ -37,7 +38,7 @@ package final class ReplicaFeed {
     var overSoftLimitSince: Int64?
 
     /// Bytes in one send.
-    static let sendBytesMax = 512 << 10
+    static var sendBytesMax: Int { Bound.varied(512 << 10, atLeast: 64) }
 
     init(_ request: SyncRequest, now: Int64) { (self.request, progressAt) = (request, now) }
 

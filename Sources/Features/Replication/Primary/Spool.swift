@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Reactor
 import Service
@@ -55,9 +56,9 @@ final class Spool: Sendable {
         }
     }
 
-    static let pieceBytes = 256 << 10
-    private static let unwrittenBytesMax = 8 << 20
-    private static let readyBytesMax = 4 << 20
+    static var pieceBytes: Int { Bound.varied(256 << 10, atLeast: 256) }
+    private static var unwrittenBytesMax: Int { Bound.fixed(8 << 20, .promised) }
+    private static var readyBytesMax: Int { Bound.varied(4 << 20, atLeast: 1024) }
 
     private let folder: String
     private let thread: DiskThread

@@ -1,3 +1,4 @@
+import Bounds
 import Glibc
 import Reactor
 import Synchronization
@@ -9,7 +10,7 @@ import Synchronization
 /// A spool grows only while this holds. Other files may then take the third part. Once they reach into the reserve, the spools give way.
 package final class SpoolSpace: Sendable {
     /// For `nodes.conf`, a manifest and the AOF's next blocks.
-    private static var reservedBytesMin: Int { 1 << 20 }
+    private static var reservedBytesMin: Int { Bound.fixed(1 << 20, .promised) }
 
     private let reservedBytes = Atomic<Int>(SpoolSpace.reservedBytesMin)
     private let usedBytes = Atomic<Int>(0)

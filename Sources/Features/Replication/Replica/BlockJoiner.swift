@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Wire
 
@@ -9,8 +10,8 @@ import Wire
 ///     MULTI a b EXEC  c  MULTI d EXEC   becomes   MULTI a b c d EXEC
 package struct BlockJoiner {
     /// Readers wait for a transaction, so none is made larger than this.
-    package static var commandsMax: Int { 256 }
-    package static var bytesMax: Int { 256 << 10 }
+    package static var commandsMax: Int { Bound.varied(256, atLeast: 1) }
+    package static var bytesMax: Int { Bound.varied(256 << 10, atLeast: 32) }
 
     /// Some commands in a row.
     private struct Stretch {

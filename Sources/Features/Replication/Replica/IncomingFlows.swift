@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Links
 import Reactor
@@ -24,7 +25,7 @@ final class FlowLink: Sendable {
 
     /// Bytes of whole frames beyond which a connection stops receiving. The frame that the replica needs next is never
     /// held up by this: all earlier frames of its connection can be applied.
-    static let heldBytesMax = 1 << 20
+    static var heldBytesMax: Int { Bound.varied(1 << 20, atLeast: 128) }
 
     init(_ offer: FlowOffer, address: NodeAddress, coreCount: Int) {
         (self.offer, self.address) = (offer, address)
@@ -107,7 +108,7 @@ final class FlowCoordinator {
     var progress: (offset: Int64, pieces: Int)
 
     /// Bytes of a batch per core. A core applies its share without a break.
-    static let batchBytesPerCore = 128 << 10
+    static var batchBytesPerCore: Int { Bound.varied(128 << 10, atLeast: 32) }
 
     init(_ shared: FlowLink, offset: Int64, database: Int) {
         self.shared = shared

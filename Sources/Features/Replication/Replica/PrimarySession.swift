@@ -1,3 +1,4 @@
+import Bounds
 import Configuration
 import Hooks
 import Links
@@ -36,8 +37,8 @@ final class PrimarySession {
     var synced = SyncedOffset()
 
     /// Unapplied bytes beyond which the link stops receiving; while a snapshot loads, more.
-    static let inputBytesMax = 2 << 20
-    static let inputBytesMaxWhileLoading = 64 << 20
+    static var inputBytesMax: Int { Bound.varied(2 << 20, atLeast: 256) }
+    static var inputBytesMaxWhileLoading: Int { Bound.fixed(64 << 20, .promised) }
 
     init(address: NodeAddress, link: Link, handshake: Handshake, now: Int64) {
         (self.address, self.link, self.handshake, heardAt) = (address, link, handshake, now)
@@ -199,7 +200,9 @@ extension ReplicationState {
         if clock - session.heardAt > settings.timeoutMillis {
             links.close(link, reason: "nothing received within repl-timeout")
         }
-        if link.unsentBytes > 1 << 20 { links.close(link, reason: "the primary reads no acknowledgements") }
+        if link.unsentBytes > Bound.fixed(1 << 20, .promised) {
+            links.close(link, reason: "the primary reads no acknowledgements")
+        }
         if inputs.isStopping { links.close(link, reason: "this node is stopping") }
         if link.isClosed { setLinkUp(false) }
     }

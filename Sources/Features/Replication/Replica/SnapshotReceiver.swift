@@ -1,3 +1,4 @@
+import Bounds
 import Configuration
 import Hooks
 import Journal
@@ -37,10 +38,10 @@ final class SnapshotReceiver {
     var fileError: DiskError?
 
     /// Receiving pauses while the load is so far behind.
-    static let readAheadBytes = 2 << 20
+    static var readAheadBytes: Int { Bound.varied(2 << 20, atLeast: 1024) }
     /// Memory holds a sixteenth of the size of the replica's data, within these bounds.
-    static let memoryBytesMin = 8 << 20
-    static let memoryBytesMax = 64 << 20
+    static var memoryBytesMin: Int { Bound.fixed(8 << 20, .promised) }
+    static var memoryBytesMax: Int { Bound.fixed(64 << 20, .promised) }
 
     init(id: String, offset: Int64) {
         (self.id, self.offset) = (id, offset)

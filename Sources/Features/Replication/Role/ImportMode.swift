@@ -1,10 +1,11 @@
+import Bounds
 import Reactor
 
 /// Valkey's `import-mode`: a primary that a tool fills from another server neither expires nor evicts keys, as if it were that server's
 /// replica. Each core has its own copy.
 package struct ImportMode: Sendable {
     /// The longest lease.
-    package static var leaseMillisMax: Int64 { 3_600_000 }
+    package static var leaseMillisMax: Int64 { Bound.fixed(3_600_000, .promised) }
 
     /// By the directive.
     var isConfigured = false { didSet { isOn = isConfigured || leaseEnd != nil } }

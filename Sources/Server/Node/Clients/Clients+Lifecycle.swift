@@ -1,4 +1,5 @@
 import Access
+import Bounds
 import Buffers
 import Glibc
 import Hooks
@@ -96,8 +97,8 @@ extension Clients {
     }
 
     /// Who reads more slowly has gone.
-    private static var readerBytesPerSecondMin: Int { 64 << 10 }
+    private static var readerBytesPerSecondMin: Int { Bound.fixed(64 << 10, .promised) }
 
     /// After so much of a long reply at the latest the ring says that it has left.
-    private static var sentPartBytes: Int { 1 << 20 }
+    private static var sentPartBytes: Int { Bound.fixed(1 << 20, .notSimulated) }
 }

@@ -1,10 +1,11 @@
 import BasicContainers
+import Bounds
 import Hooks
 
 /// The connections of one core. A free place has a connection without a socket.
 @usableFromInline package struct ConnectionTable: ~Copyable {
     /// A table of up to so many places is not worth shrinking.
-    static var placesKept: Int { 1024 }
+    static var placesKept: Int { Bound.varied(1024, atLeast: 1) }
 
     @usableFromInline var places = UniqueArray<Connection>()
 

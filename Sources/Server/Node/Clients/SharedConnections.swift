@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Buffers
 import Hooks
 import MemoryBudget
@@ -9,7 +10,7 @@ import MemoryBudget
 
 extension Connection {
     /// After this long with a backlog, a shared connection is limited like any other.
-    static var sharedBacklogMillisMax: Int64 { 5000 }
+    static var sharedBacklogMillisMax: Int64 { Bound.fixed(5000, .promised) }
 
     /// Whether its unread output is exempt from the limits. Never with pushes, which do not wait for a backlog.
     func isOutputExempt(at nowMillis: Int64) -> Bool {

@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Hooks
 import Wire
@@ -83,7 +84,9 @@ extension CoreBase {
     }
 
     /// Borrowed shards serve nobody else, so a longer transaction locks only its keys.
-    private static var borrowingCounts: ClosedRange<Int> { 16...16_384 }
+    private static var borrowingCounts: ClosedRange<Int> {
+        Bound.varied(16, atLeast: 1)...Bound.varied(16_384, atLeast: 16)
+    }
 }
 
 extension CommandID {

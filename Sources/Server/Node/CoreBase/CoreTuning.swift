@@ -1,3 +1,4 @@
+import Bounds
 import Buffers
 import Cluster
 import Commands
@@ -83,15 +84,15 @@ package struct CoreTuning: Sendable {
     var limitsClients: Bool { clientBytesMax > 0 || outputLimits.normal.hardBytes > 0 }
 
     /// So many bytes of replies wait for those of other cores behind them: beyond that a send of their own is worth it.
-    static let heldBackMax = 16 << 10
+    static var heldBackMax: Int { Bound.varied(16 << 10, atLeast: 1) }
     /// A query buffer that begins with so much is lent a buffer of the pool.
-    static let inputWorthPooling = 4 << 10
+    static var inputWorthPooling: Int { Bound.varied(4 << 10, atLeast: 16) }
     /// A connection that has to wait stops receiving above this; its peer's window fills. What waits counts toward `maxmemory`: it
     /// must not take the place of the data.
     var blockedInputLimit: Int {
         maxMemory > 0 ? min(max(maxMemory >> 10, 64 << 10), Self.blockedInputMax) : Self.blockedInputMax
     }
-    private static let blockedInputMax = 1 << 20
+    private static var blockedInputMax: Int { Bound.varied(1 << 20, atLeast: 64) }
     /// Bytes of buffers that a core keeps for reuse: they count toward `maxmemory`.
     var pooledBytesMax: Int { maxMemory > 0 ? min(BufferPool.bytesMax, maxMemory >> 6) : BufferPool.bytesMax }
 }
@@ -106,6 +107,6 @@ extension CoreTuning {
     }
 
     /// Unread lines of a monitor.
-    static let monitorOutputLimit: UInt64 = 8 << 20
+    static var monitorOutputLimit: UInt64 { Bound.fixed(8 << 20, .promised) }
 
 }

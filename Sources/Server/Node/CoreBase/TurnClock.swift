@@ -1,10 +1,11 @@
+import Bounds
 import Reactor
 import Synchronization
 
 /// The wall clock as one core tells it: by the monotonic clock, which each turn reads anyway, and ten times a second by a
 /// look at the wall. A clock that is set is followed within a tenth of a second. Lives on one core.
 package struct TurnClock {
-    static var nanosBetweenLooks: UInt64 { 100_000_000 }
+    static var nanosBetweenLooks: UInt64 { Bound.fixed(100_000_000, .promised) }
     /// Nanoseconds from the monotonic clock to the wall's.
     var offset: Int64 = 0
     package var nextLook = Instant.past
@@ -44,7 +45,7 @@ final class WallClockSetting: Sendable {
     private let offset = Mutex<Int64?>(nil)
 
     /// The two clocks may be rounded differently by so much.
-    private static var toleranceNanos: Int64 { 20_000 }
+    private static var toleranceNanos: Int64 { Bound.fixed(20_000, .scale) }
 
     /// Takes a core's bounds for the offset. Returns an offset that is not ahead of the wall clock.
     @inline(never)

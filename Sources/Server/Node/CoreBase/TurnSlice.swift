@@ -1,3 +1,4 @@
+import Bounds
 import Reactor
 
 /// How long a turn may work on one kind of thing (requests that came in, those that were put off, another core's) before the
@@ -5,7 +6,7 @@ import Reactor
 /// slow commands, keep nobody waiting. Lives on one core.
 package struct TurnSlice {
     /// Enough for some five thousand ordinary requests.
-    static let micros: Int64 = 2000
+    static var micros: Int64 { Bound.varied(2000, atLeast: 20) }
 
     /// Cycles that a slice has; the largest number: no end.
     var length: UInt64

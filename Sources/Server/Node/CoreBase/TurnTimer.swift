@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 
 /// Divides the time of a turn among its phases, while `slow-turn-usecs` is set. Pure: it is told the clocks, in nanoseconds.
@@ -5,7 +6,7 @@ import Hooks
 /// The thread's CPU clock costs a system call, so it is read only before and after the turn's own system call, and after a long phase.
 struct TurnTimer {
     /// A shorter phase counts as having had the CPU all the time.
-    static var longPhaseNanos: UInt64 { 30_000 }
+    static var longPhaseNanos: UInt64 { Bound.fixed(30_000, .reporting) }
 
     /// Nil between turns, and while turns are not timed.
     private(set) var phase: TurnPhase?

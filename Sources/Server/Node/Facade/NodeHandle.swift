@@ -1,4 +1,5 @@
 import Admin
+import Bounds
 import Cluster
 import Configuration
 import Hooks
@@ -13,7 +14,7 @@ package struct NodeHandle: Sendable {
     package struct Failure: Error { package let message: String }
 
     /// How long the start waits for the data files to be examined. After that the cores start, and reply LOADING.
-    private static let preparationMillisMax = 200
+    private static var preparationMillisMax: Int { Bound.fixed(200, .notSimulated) }
 
     let context: NodeContext
 

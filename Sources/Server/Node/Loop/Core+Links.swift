@@ -1,3 +1,4 @@
+import Bounds
 import Buffers
 import Hooks
 import Links
@@ -21,7 +22,8 @@ extension Core where Ring: ~Copyable {
             ring.recycle(event.buffer)
             if event.count >= BulkInput.bytesMin, !link.isClosed { receiveMore(on: link, event.socket) }
         case .sent:
-            link.inFlight.removeAll(keepingCapacity: link.inFlight.capacity <= 64 << 10)
+            link.inFlight.removeAll(
+                keepingCapacity: link.inFlight.capacity <= Bound.varied(64 << 10, atLeast: 1))
             if !link.output.isEmpty { state.links.queue(link) }
         case .sentPart: break
         case .peerClosed: state.links.close(link, reason: "connection closed by the peer")

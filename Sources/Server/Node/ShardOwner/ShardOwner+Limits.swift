@@ -1,3 +1,4 @@
+import Bounds
 import MemoryBudget
 import Commands
 import Keyspace
@@ -24,7 +25,7 @@ extension ShardOwner {
     }
 
     /// No `maxmemory` is too small for a value of this size.
-    private static var largeBytes: Int { 64 << 10 }
+    private static var largeBytes: Int { Bound.fixed(64 << 10, .promised) }
     /// The same for a request, in which a compressed value takes more than a 128th of its size.
     static var surelyFittingBytes: Int { largeBytes / 128 }
 
@@ -171,7 +172,7 @@ extension ShardOwner {
     }
 
     /// A larger write across cores is a wave of its own.
-    static var waveBytesMax: Int { 64 << 10 }
+    static var waveBytesMax: Int { Bound.varied(64 << 10, atLeast: 128) }
 
     /// Whether a write can be divided among shards without a round of agreement. That needs certainty that no shard will refuse its share.
     func mayDivideWrite(of byteCount: Int, storesValues: Bool, _ base: borrowing CoreBase) -> Bool {

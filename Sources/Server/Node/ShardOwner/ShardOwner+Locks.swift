@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Hooks
 import Wire
@@ -12,7 +13,7 @@ extension ShardOwner {
         swap(&list, &spareKeys)
     }
 
-    private static var spareKeysMax: Int { 4096 }
+    private static var spareKeysMax: Int { Bound.varied(4096, atLeast: 1) }
 
     /// Whether a request of a batch has to wait for a step that holds one of its keys; if so it is set aside.
     @inline(never)

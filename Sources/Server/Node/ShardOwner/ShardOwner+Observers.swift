@@ -1,3 +1,4 @@
+import Bounds
 import CacheTables
 import Commands
 import Hooks
@@ -27,7 +28,7 @@ extension ShardOwner {
     /// A fence does not order keyspace events and invalidations, which the earlier writes have yet to cause. And a large message is
     /// not kept for the replicas meanwhile.
     func mayOvertakeReplies(_ call: borrowing Call) -> Bool {
-        !writesCausePushes && call.arguments.bytes.byteCount <= 8 << 10
+        !writesCausePushes && call.arguments.bytes.byteCount <= Bound.varied(8 << 10, atLeast: 16)
     }
 
     var writesCausePushes: Bool { shard.eventClasses.rawValue != 0 || shard.observation.tracking.hasClients }

@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Wire
 
@@ -41,7 +42,7 @@ struct HeldRecords: ~Copyable {
 
     mutating func reset() {
         guard !halves.isEmpty else { return }
-        bytes.removeAll(keepingCapacity: bytes.capacity <= 64 << 10)
+        bytes.removeAll(keepingCapacity: bytes.capacity <= Bound.varied(64 << 10, atLeast: 1))
         halves.removeAll(keepingCapacity: true)
     }
 }

@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Wire
 
@@ -210,7 +211,7 @@ extension RelayBatch {
     // Likewise a pop may see which keys are empty while earlier pops are under way, and turns back if they are not done by its next visit.
 
     /// At most so many SMOVEs travel together, because each compares its set member with those of all the others.
-    private static var setMovesAheadMax: Int32 { 32 }
+    private static var setMovesAheadMax: Int32 { Bound.varied(32, atLeast: 1) }
 
     private static func joinsLeader(
         _ number: Int, in members: inout MutableSpan<RelayMember>, _ bytes: RawSpan,

@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Wire
 
@@ -31,11 +32,11 @@ package struct RelayBatch: ~Copyable {
     }
 
     /// A batch locks all of its keys at once, so it is kept short. A larger request becomes a step of its own.
-    private static var membersMax: Int { 256 }
-    private static var usesMax: Int { 2048 }
-    private static var bytesMax: Int { 128 << 10 }
-    private static var requestKeysMax: Int { 256 }
-    private static var requestBytesMax: Int { 32 << 10 }
+    private static var membersMax: Int { Bound.varied(256, atLeast: 1) }
+    private static var usesMax: Int { Bound.varied(8, atLeast: 1) * requestKeysMax }
+    private static var bytesMax: Int { Bound.varied(4, atLeast: 1) * requestBytesMax }
+    private static var requestKeysMax: Int { Bound.varied(256, atLeast: 2) }
+    private static var requestBytesMax: Int { Bound.varied(32 << 10, atLeast: 32) }
 
     /// The core of each side. The second is negative while all keys lie on the first.
     package private(set) var cores = (first: -1, second: -1)
@@ -63,7 +64,7 @@ package struct RelayBatch: ~Copyable {
     package init() {}
 
     /// A larger buffer is freed when the batch is done.
-    static var keptBytesMax: Int { 1 << 20 }
+    static var keptBytesMax: Int { Bound.varied(1 << 20, atLeast: 1) }
 
     package var count: Int { members.count }
 

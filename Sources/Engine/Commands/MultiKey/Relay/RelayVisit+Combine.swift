@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Wire
 
@@ -25,7 +26,7 @@ extension RelayVisit {
     }
 
     /// What one member may copy in a visit.
-    private static var copiedBytesMax: Int { 128 << 10 }
+    private static var copiedBytesMax: Int { Bound.varied(128 << 10, atLeast: 16) }
 
     private mutating func appendCopy(_ bytes: RawSpan) {
         leaving.append(word: UInt64(bytes.byteCount), length: 8)
@@ -221,7 +222,8 @@ extension RelayVisit {
     private mutating func copyCandidates(
         _ request: AlgebraRequest, _ sources: Span<KeyUse>, _ call: borrowing Call, on shard: inout Shard
     ) throws(CommandError) {
-        guard sources.count == 2, request.limit <= 64, request.optionError == nil else { return }
+        guard sources.count == 2, request.limit <= Bound.varied(64, atLeast: 1), request.optionError == nil
+        else { return }
         let set = try request.open(call, key: sources[0].index, on: &shard, .peek)
         let ranks = request.ranks(ofBatch: 0..<min(set.count, 4 * request.limit + 4), count: set.count)
         let end = leaving.count + Self.copiedBytesMax

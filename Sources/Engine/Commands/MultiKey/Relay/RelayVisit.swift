@@ -1,3 +1,4 @@
+import Bounds
 import Keyspace
 import Wire
 
@@ -45,8 +46,8 @@ struct RelayVisit: ~Copyable {
     mutating func reset() {
         reply.buffer.removeAll(keepingCapacity: reply.buffer.capacity <= RelayBatch.keptBytesMax)
         leaving.removeAll(keepingCapacity: leaving.capacity <= RelayBatch.keptBytesMax)
-        words.removeAll(keepingCapacity: words.capacity <= 4096)
-        answer.buffer.removeAll(keepingCapacity: answer.buffer.capacity <= 4096)
+        words.removeAll(keepingCapacity: words.capacity <= Bound.varied(4096, atLeast: 1))
+        answer.buffer.removeAll(keepingCapacity: answer.buffer.capacity <= Bound.varied(4096, atLeast: 1))
         if !limiters.isEmpty { limiters.removeAll(keepingCapacity: true) }
         if !waits.isEmpty { waits.removeAll(keepingCapacity: true) }
         if !writes.isEmpty { writes.removeAll(keepingCapacity: true) }

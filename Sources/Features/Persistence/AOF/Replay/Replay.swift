@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Glibc
 import Hooks
@@ -26,8 +27,8 @@ package final class Replay {
     package private(set) var isAwaiting = false
 
     /// Records between two looks at the clock.
-    private static let recordsPerCheck = 16
-    private static let looksForOthers = 100
+    private static var recordsPerCheck: Int { Bound.varied(16, atLeast: 1) }
+    private static var looksForOthers: Int { Bound.varied(100, atLeast: 1) }
 
     init(_ job: ReplayJob, core: CoreID, logger: Logger) {
         (self.job, self.core, self.logger) = (job, core, logger)

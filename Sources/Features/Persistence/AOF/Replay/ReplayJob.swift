@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Durability
 import Hooks
@@ -57,7 +58,7 @@ package final class ReplayJob: Sendable {
     /// Records that change nothing, because they answer an error.
     private let skipped = Atomic<Int>(0)
     /// So many of them are logged one by one.
-    static let skippedLoggedMax = 20
+    static var skippedLoggedMax: Int { Bound.fixed(20, .reporting) }
 
     /// Counts a skipped record. Returns how many there are.
     func countSkipped() -> Int { skipped.add(1, ordering: .relaxed).newValue }

@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Durability
 import Glibc
@@ -40,10 +41,10 @@ struct ReplaySplitter: ~Copyable, Sendable {
     private var keysByCore: [[Int]] = []
     private var owners: [Int] = []
 
-    private static let blockBytes = 1 << 20
+    private static var blockBytes: Int { Bound.varied(1 << 20, atLeast: 64) }
     /// Records in the batches of one part, per core and in all.
-    private static let recordsPerCore = 1024
-    private static let recordsMax = 16384
+    private static var recordsPerCore: Int { Bound.varied(1024, atLeast: 1) }
+    private static var recordsMax: Int { Bound.varied(16384, atLeast: 1) }
 
     /// Reads a block or splits some of it. After a failure, the part holds the records before it.
     mutating func nextPart(of job: ReplayJob, on reader: CoreID)

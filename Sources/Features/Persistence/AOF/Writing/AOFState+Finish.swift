@@ -1,10 +1,11 @@
+import Bounds
 import Durability
 import Reactor
 
 // Flushing the AOF at shutdown. No clients are served meanwhile, so this code polls the ring itself.
 extension AOFState {
     /// Seconds to wait for the disk at shutdown, unless `shutdown-timeout` is longer.
-    private static var diskSecondsMin: Int { 10 }
+    private static var diskSecondsMin: Int { Bound.fixed(10, .promised) }
 
     /// Writes and fsyncs the remaining AOF data. The journal cursor has already been closed.
     /// - Returns: false if acknowledged writes may be lost, which has been logged; the exit status must say so too.

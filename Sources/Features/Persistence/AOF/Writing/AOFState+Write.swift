@@ -1,3 +1,4 @@
+import Bounds
 import Durability
 import Hooks
 import Reactor
@@ -207,9 +208,9 @@ extension AOFState {
     // MARK: The page cache
 
     /// The minimum number of bytes for which writeback is started at once.
-    private static var writebackStep: Int64 { 4 << 20 }
+    private static var writebackStep: Int64 { Bound.varied(4 << 20, atLeast: 4096) }
     /// The minimum number of bytes that are dropped from the page cache at once.
-    private static var uncacheStep: Int64 { 1 << 20 }
+    private static var uncacheStep: Int64 { Bound.varied(1 << 20, atLeast: 4096) }
 
     /// With `everysec`, starts the kernel's writeback early and in steps, to keep the once-a-second fsync short. During an fsync,
     /// every write has to take the slower path through the ring.

@@ -1,3 +1,4 @@
+import Bounds
 import Durability
 import Hooks
 import Journal
@@ -199,14 +200,14 @@ extension AOFWriter {
         offset += Int64(pending.count)
         base &+= UInt64(pending.count)
         sealedCount = 0
-        pending.removeAll(keepingCapacity: pending.capacity <= 1 << 20)
+        pending.removeAll(keepingCapacity: pending.capacity <= Bound.varied(1 << 20, atLeast: 1))
     }
 
     /// Advances past `inFlight`, which has been written to the file.
     mutating func inFlightWritten() {
         offset += Int64(inFlight.count)
         base &+= UInt64(inFlight.count)
-        inFlight.removeAll(keepingCapacity: inFlight.capacity <= 1 << 20)
+        inFlight.removeAll(keepingCapacity: inFlight.capacity <= Bound.varied(1 << 20, atLeast: 1))
     }
 
     /// Discards unwritten AOF data.

@@ -1,3 +1,5 @@
+import Bounds
+
 /// The keys of a shard whose latest write is not in the journal yet, each with the `WaveBlock` that has it. Lives on the shard's core.
 ///
 /// Bound: the keys of the writes that the node's connections may have outstanding.
@@ -10,8 +12,8 @@ struct Marks {
         var follower: UInt64 = 0
     }
 
-    private static var entriesKept: Int { 64 }
-    private static var keysKept: Int { 1024 }
+    private static var entriesKept: Int { Bound.varied(64, atLeast: 1) }
+    private static var keysKept: Int { Bound.varied(1024, atLeast: 1) }
 
     /// A key's `head` is the number of its entry.
     private var table = HeldKeys()

@@ -1,3 +1,4 @@
+import Bounds
 import Buffers
 import Commands
 import Hooks
@@ -13,13 +14,13 @@ import Wire
 /// each), so that no receive buffer is pinned while another core is busy. A large request brings the buffer that it was collected in.
 package final class HopBatch: @unchecked Sendable {
     /// Requests after which another batch is begun; all leave at the end of the turn.
-    static let requestsMax = 256
+    static var requestsMax: Int { Bound.varied(256, atLeast: 1) }
     /// So it is after so many bytes.
-    static let bytesWorthAnother = 16 << 20
+    static var bytesWorthAnother: Int { Bound.varied(16 << 20, atLeast: 32) }
     /// The largest request, and the largest transaction of a client.
     static let bytesMax = Int(UInt32.max)
     /// A request of so many bytes is worth a batch of its own, to save the copy.
-    static let adoptedBytesMin = 32 << 10
+    static var adoptedBytesMin: Int { Bound.varied(32 << 10, atLeast: 32) }
 
     // One core at a time uses a batch, and the run-time checks of exclusive access would cost a fifth of a hop. Debug builds, and so the
     // simulation, keep them for the body.
@@ -171,7 +172,8 @@ extension HopBatch.Body {
         (answeredCount, wave, lateMillisOfShares, mayPin, isAdopting) = (0, -1, 0, false, false)
         if !uses.isEmpty { resetExtras() }
         requests.removeAll()
-        replies.buffer.removeAll(keepingCapacity: replies.buffer.capacity <= 1 << 18)
+        replies.buffer.removeAll(
+            keepingCapacity: replies.buffer.capacity <= Bound.varied(1 << 18, atLeast: 1))
     }
 }
 
@@ -213,7 +215,7 @@ extension HopBatch.Body {
     private mutating func resetExtras() {
         guard let extras else { return }
         if uses.contains(.charges) {
-            extras.charges.removeAll(keepingCapacity: requests.count <= 1 << 12)
+            extras.charges.removeAll(keepingCapacity: requests.count <= Bound.varied(1 << 12, atLeast: 1))
         }
         if uses.contains(.pins) { extras.pins = BatchPins() }
         if uses.contains(.attachments) { extras.attachments.removeAll(keepingCapacity: true) }

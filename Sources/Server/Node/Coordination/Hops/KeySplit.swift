@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Commands
 import Hooks
 import Wire
@@ -6,7 +7,7 @@ import Wire
 /// Which cores a command involves, and with which keys. Linear in the keys, whatever the number of cores. Each core reuses one.
 struct KeySplit: ~Copyable {
     /// After a command with more keys than this the arrays do not keep their size.
-    private static var keysKept: Int { 4096 }
+    private static var keysKept: Int { Bound.varied(4096, atLeast: 1) }
 
     /// One per part, in the order of their first keys.
     private(set) var cores = ReusedList<CoreID>()

@@ -1,3 +1,4 @@
+import Bounds
 import Glibc
 import Wire
 
@@ -128,7 +129,9 @@ final class RequestBytes {
     mutating func append(_ request: HopRequest, _ arguments: Arguments, keys: Span<Int>, step: Int) {
         let (kept, all) = (1 &+ keys.count * step, arguments.ranges)
         // One copy of the whole request is faster than many of a quarter or more of it.
-        if request.isOutside || 4 &* kept > all.count &+ 3 && arguments.bytes.byteCount <= 4096 {
+        if request.isOutside
+            || 4 &* kept > all.count &+ 3 && arguments.bytes.byteCount <= Bound.varied(4096, atLeast: 16)
+        {
             let (ranges, bytes) = unsafe add(request, argumentCount: kept, length: arguments.bytes.byteCount)
             if !request.isOutside { unsafe Self.copy(arguments.bytes, to: bytes) }
             unsafe ranges[0] = all[0]
@@ -255,6 +258,6 @@ final class RequestBytes {
     mutating func removeAll() {
         (count, used, byteCount) = (0, 0, 0)
         if outside != nil { outside = nil }
-        if capacity > 1 << 19 { self = RequestBlock() }
+        if capacity > Bound.varied(1 << 19, atLeast: 1) { self = RequestBlock() }
     }
 }

@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Reactor
@@ -100,7 +101,7 @@ struct ExclusiveState {
     mutating func stopKeeping() {
         activeClientHasShards = false
         guard isKept else { return }
-        backOff = wasReused ? 0 : min(2 * backOff + 1, 63)
+        backOff = wasReused ? 0 : min(2 * backOff + 1, Bound.varied(63, atLeast: 1))
         (stepsToSkip, isKept, wasReused, isServing) = (backOff, false, false, false)
     }
 

@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Reactor
@@ -31,9 +32,9 @@ struct LendingState {
         case waiting(looks: Int)
     }
 
-    private static let patienceMillis = 10
+    private static var patienceMillis: Int { Bound.fixed(10, .notSimulated) }
     /// In its place where cores share a thread, as in a simulation.
-    private static let patienceLooks = 16
+    private static var patienceLooks: Int { Bound.varied(16, atLeast: 1) }
 
     var borrower = Borrower.idle
     var loans = BorrowedShards()

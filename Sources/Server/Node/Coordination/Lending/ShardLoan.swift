@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Synchronization
@@ -16,9 +17,9 @@ import Synchronization
 final class ShardLoan: @unchecked Sendable {
     private enum Place: UInt8 { case home, offered, taken, kept }
 
-    private static var recalledBit: UInt8 { 4 }
+    private static var recalledBit: UInt8 { Bound.fixed(4, .scale) }
     /// The node's memory total may lag behind a shard by this much while its owner sleeps.
-    static var unreportedBytesMax: Int { 64 << 10 }
+    static var unreportedBytesMax: Int { Bound.varied(64 << 10, atLeast: 64) }
 
     /// At home, an empty shard that stands in for the owner's while that is away.
     var shard: Shard

@@ -14,7 +14,7 @@ struct ShardSet: Sendable {
     init(_ core: CoreID) { add(core) }
 
     func contains(_ core: CoreID) -> Bool {
-        isAll || (core.index < 64 ? first & 1 << UInt64(core.index) != 0 : others.contains(core))
+        isAll || (core.index < UInt64.bitWidth ? first & 1 << UInt64(core.index) != 0 : others.contains(core))
     }
 
     func count(coreCount: Int) -> Int { isAll ? coreCount : first.nonzeroBitCount + others.count }
@@ -24,7 +24,7 @@ struct ShardSet: Sendable {
     }
 
     private mutating func add(_ core: CoreID) {
-        if core.index < 64 { first |= 1 << UInt64(core.index) } else { others.append(core) }
+        if core.index < UInt64.bitWidth { first |= 1 << UInt64(core.index) } else { others.append(core) }
     }
 
     mutating func insert(_ core: CoreID, coreCount: Int) {

@@ -1,3 +1,5 @@
+import Bounds
+
 /// The keys of a `LockTable` that somebody holds: a hash table with linear probing, which allocates only when it grows.
 struct HeldKeys {
     struct Slot {
@@ -8,9 +10,9 @@ struct HeldKeys {
         var line: Int32 = -1
     }
 
-    private static let capacityMin = 64
+    private static var capacityMin: Int { 1 << Bound.varied(6, atLeast: 2) }
     /// After a step with more keys than fit into this the table does not keep its size.
-    private static let capacityKept = 8192
+    private static var capacityKept: Int { Bound.varied(8192, atLeast: 1) }
 
     /// A power of two of them, at most half full.
     var slots: [Slot] = []

@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 
 /// A key of a shard: its hash stands for it, whatever its database (COPY touches two). Keys with one hash share a lock, which is safe.
@@ -80,7 +81,7 @@ package struct LockTable<Step, Request> {
         mutating func next() -> Waiter? {
             guard passed < waiters.count else { return nil }
             defer { passed += 1 }
-            if passed > 64, passed > waiters.count / 2 {
+            if passed > Bound.varied(64, atLeast: 0), passed > waiters.count / 2 {
                 waiters.removeFirst(passed)
                 passed = 0
             }
@@ -94,8 +95,8 @@ package struct LockTable<Step, Request> {
     }
 
     /// An idle table keeps so many entries and lines, and an entry room for so many keys.
-    static var entriesKept: Int { 1024 }
-    static var keysKept: Int { 512 }
+    static var entriesKept: Int { Bound.varied(1024, atLeast: 1) }
+    static var keysKept: Int { Bound.varied(512, atLeast: 1) }
 
     var held = HeldKeys()
     var entries: [Entry] = []

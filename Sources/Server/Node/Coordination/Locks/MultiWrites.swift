@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Synchronization
 
@@ -8,7 +9,7 @@ import Synchronization
 @safe
 final class MultiWrites: @unchecked Sendable {
     /// Counters from one core's to the next core's: 128 bytes, since processors fetch cache lines in pairs.
-    private static let stride = 16
+    private static var stride: Int { Bound.fixed(16, .scale) }
 
     private let coreCount: Int
     /// Per core: the writes that it has begun minus those that it has ended.

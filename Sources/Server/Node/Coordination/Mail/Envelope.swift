@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 
 /// One message on its way: a cache line that passes from core to core, and belongs to one `MailQueue` or `Inbox` at a time. The
@@ -181,7 +182,7 @@ struct MailQueue: ~Copyable {
 
 /// The empty envelopes of one core.
 struct SpareEnvelopes: ~Copyable {
-    private static var countMax: Int { 1024 }
+    private static var countMax: Int { Bound.varied(1024, atLeast: 1) }
 
     private var top: Envelope?
     private var count = 0

@@ -1,3 +1,4 @@
+import Bounds
 import Synchronization
 
 /// Makes the envelopes of one turn arrive everywhere at one logical time (see `PostOffice`). Shared by their sender and recipients.
@@ -11,9 +12,9 @@ final class Fence: @unchecked Sendable {
     /// How many recipients are done with it. Its reference count would not order their reads before the sender's next writes.
     private let doneCount = Atomic<Int>(0)
 
-    private static var posting: UInt64 { 0 }
+    private static var posting: UInt64 { Bound.fixed(0, .scale) }
     /// All times are later.
-    static var sealed: UInt64 { 1 }
+    static var sealed: UInt64 { Bound.fixed(1, .scale) }
 
     init() {}
 
@@ -34,7 +35,7 @@ final class Fence: @unchecked Sendable {
     static func time(atMillis millis: Int64) -> UInt64 { UInt64(max(0, millis)) << counterBits }
 
     /// The low bits of a logical time count the fences of one millisecond.
-    private static var counterBits: UInt64 { 20 }
+    private static var counterBits: UInt64 { Bound.fixed(20, .scale) }
 
     /// The millisecond of the wall clock at which its wave runs; nil if it has none.
     func waveMillis(at time: UInt64) -> Int64? { setBackMillis.map { Int64(time >> Self.counterBits) - $0 } }

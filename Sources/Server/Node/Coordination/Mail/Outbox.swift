@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Buffers
 import Commands
 import Hooks
@@ -65,9 +66,9 @@ struct Outbox: ~Copyable {
     private var adopter: (batch: HopBatch, lane: Lane)?
 
     /// Batches kept for reuse. Each transaction under way and each request that waits for a lock has a small one of its own.
-    private static var pooledMax: Int { 64 }
-    private static var smallPooledMax: Int { 1024 }
-    private static var smallBytesMax: Int { 1024 }
+    private static var pooledMax: Int { Bound.varied(64, atLeast: 1) }
+    private static var smallPooledMax: Int { Bound.varied(1024, atLeast: 1) }
+    private static var smallBytesMax: Int { Bound.varied(1024, atLeast: 64) }
     /// What the batches in the pools hold, and may hold. `maxmemory` does not count it.
     private var pooledBytes = 0
     var pooledBytesMax = Int.max

@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Hooks
 import Reactor
 
@@ -46,7 +47,7 @@ struct PostOffice: ~Copyable {
         var isUnfenced = false
     }
 
-    private static var fencesKept: Int { 8 }
+    private static var fencesKept: Int { Bound.varied(8, atLeast: 1) }
 
     let id: CoreID
     /// Whether this turn ends with a fence.

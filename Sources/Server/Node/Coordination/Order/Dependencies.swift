@@ -1,3 +1,5 @@
+import Bounds
+
 /// Decides whether the next request of a connection may leave, from what the connection has in flight. A pure type.
 ///
 /// What travels in a wave needs no entry here: mail to one core keeps its order, and so do the queues of its lock table. Two things can be
@@ -76,7 +78,7 @@ struct Dependencies {
 
 /// The `Dependencies` of one core's connections. A connection has one only while it has something to note.
 struct DependencyTable {
-    private static var idleEntriesMax: Int { 256 }
+    private static var idleEntriesMax: Int { Bound.varied(256, atLeast: 1) }
 
     private var entries: [Dependencies] = []
     private var free: [UInt32] = []

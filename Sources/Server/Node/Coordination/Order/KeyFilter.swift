@@ -1,8 +1,10 @@
+import Bounds
+
 /// A set of keys that may also claim keys that it was not given: a Bloom filter with four bits of one word for each key.
 ///
 /// It takes 1 KiB from its first key on. With 250 keys it is wrong about one key in 1,500, and with `keysMax` about one in 30.
 struct KeyFilter {
-    static var keysMax: Int { 1024 }
+    static var keysMax: Int { Bound.varied(1024, atLeast: 1) }
 
     private var words: [UInt64] = []
     /// How many different keys it has, about.

@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Hooks
 import Keyspace
@@ -8,8 +9,8 @@ package typealias Locks = LockTable<Step, HopBatch>
 
 /// What a core keeps for the waves and steps that it begins.
 package struct OrderingState: ~Copyable {
-    private static let recentMax = 64
-    private static let recentBytesMax = 2048
+    private static var recentMax: Int { Bound.varied(64, atLeast: 1) }
+    private static var recentBytesMax: Int { Bound.varied(2048, atLeast: 16) }
 
     /// Whether a core is stalled, and when that was last looked at.
     var stalled = (isAny: false, at: UnixMillis(rawValue: 0))
@@ -50,7 +51,7 @@ package struct OrderingState: ~Copyable {
     }
 
     mutating func giveBack(_ lent: inout ReplyWriter) {
-        lent.buffer.removeAll(keepingCapacity: lent.buffer.capacity <= 16 << 10)
+        lent.buffer.removeAll(keepingCapacity: lent.buffer.capacity <= Bound.varied(16 << 10, atLeast: 1))
         swap(&lent.buffer, &writer.buffer)
     }
 }

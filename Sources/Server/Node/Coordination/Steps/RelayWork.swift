@@ -1,3 +1,4 @@
+import Bounds
 import Buffers
 import Commands
 import Hooks
@@ -84,7 +85,7 @@ struct OpenRelay: ~Copyable {
 
     /// A batch has been answered.
     mutating func recycle(_ call: RelayWork) {
-        let isSmall = call.batch.capacity <= 2048
+        let isSmall = call.batch.capacity <= Bound.varied(2048, atLeast: 1)
         guard pool.count < (isSmall ? Self.pooledMax.small : Self.pooledMax.any) else { return }
         call.batch.reset()
         for side in 0..<2 { call.lastResults[side].member = 0 }

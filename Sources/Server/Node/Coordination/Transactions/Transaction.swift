@@ -1,3 +1,4 @@
+import Bounds
 import Cluster
 import Commands
 import Hooks
@@ -93,7 +94,8 @@ package final class Transaction: @unchecked Sendable {
 
     /// Whether it is worth copying into a batch of requests, and needs nothing of this object where it is executed.
     var fitsBatch: Bool {
-        count <= 64 && commands.body.requests.byteCount <= 16 << 10 && routing.check == nil
+        count <= Bound.varied(64, atLeast: 1)
+            && commands.body.requests.byteCount <= Bound.varied(16 << 10, atLeast: 32) && routing.check == nil
     }
 
     /// Its commands come from a primary.

@@ -1,3 +1,4 @@
+import Bounds
 import CacheTables
 import Commands
 import Hooks
@@ -18,7 +19,7 @@ package struct WatchList: Sendable {
     }
 
     /// Up to so many keys are searched without `places`.
-    private static var searchedMax: Int { 8 }
+    private static var searchedMax: Int { Bound.varied(8, atLeast: 1) }
 
     private(set) var watches: [Watch] = []
     /// How many keys there are.

@@ -1,3 +1,4 @@
+import Bounds
 import Buffers
 import Commands
 import Hooks
@@ -46,7 +47,7 @@ struct Wave: ~Copyable {
         var length = 0
     }
 
-    private static var elementsKept: Int { 4096 }
+    private static var elementsKept: Int { Bound.varied(4096, atLeast: 1) }
 
     private(set) var requests = ReusedList<Request>()
     private(set) var commands = ReusedList<Command>()
@@ -284,7 +285,7 @@ struct Wave: ~Copyable {
         commands.removeAll(keptMax: Self.elementsKept)
         shares.removeAll(keptMax: Self.elementsKept)
         pieces.removeAll(keptMax: 4 * Self.elementsKept)
-        bytes.removeAll(keepingCapacity: bytes.capacity <= 1 << 18)
+        bytes.removeAll(keepingCapacity: bytes.capacity <= Bound.varied(1 << 18, atLeast: 1))
         copies.removeAll()
         hasWrites = false
         if !pins.isEmpty { unused += exchange(&pins, with: [:]).values }

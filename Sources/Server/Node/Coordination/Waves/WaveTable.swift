@@ -1,11 +1,12 @@
 import BasicContainers
+import Bounds
 import Buffers
 import Reactor
 
 /// The waves of one core that are being collected or are under way, by number. Lives on that core.
 struct WaveTable: ~Copyable {
     /// So many idle waves keep their memory.
-    private static var pooledMax: Int { 8 }
+    private static var pooledMax: Int { Bound.varied(8, atLeast: 1) }
 
     private var waves = UniqueArray<Wave>()
     private var free = ReusedList<Int32>()

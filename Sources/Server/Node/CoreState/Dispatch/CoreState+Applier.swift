@@ -1,3 +1,4 @@
+import Bounds
 import Buffers
 import Commands
 import Hooks
@@ -27,7 +28,7 @@ extension CoreState {
             clients.connections[index].order.isEmpty
         else { return nil }
         let error = ReplyScan.firstError(in: clients.connections[index].reply.buffer.bytes)
-        let isSmall = clients.connections[index].reply.buffer.capacity <= 1 << 20
+        let isSmall = clients.connections[index].reply.buffer.capacity <= Bound.varied(1 << 20, atLeast: 1)
         clients.connections[index].reply.buffer.removeAll(keepingCapacity: isSmall)
         return ApplyOutcome(firstError: error, database: clients.connections[index].database)
     }
@@ -109,7 +110,7 @@ extension CoreState {
         return true
     }
 
-    private static var prefetchedRecords: Int { 16 }
+    private static var prefetchedRecords: Int { Bound.varied(16, atLeast: 1) }
 
     private func prepare(_ arguments: Arguments, in database: Int, _ index: ConnectionIndex) -> PendingRequest
     {

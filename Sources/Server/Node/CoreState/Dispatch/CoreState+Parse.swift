@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Buffers
 import Commands
 import Hooks
@@ -63,7 +64,8 @@ extension CoreState {
         append(
             index, bytes, at: start, length: bytes.byteCount, argumentCount: clients.parsedRanges.count,
             in: clients.connections[index].database, to: &batch)
-        clients.parsedRanges.removeAll(keepingCapacity: clients.parsedRanges.capacity <= 4096)
+        clients.parsedRanges.removeAll(
+            keepingCapacity: clients.parsedRanges.capacity <= Bound.varied(4096, atLeast: 1))
     }
 
     /// The request's ranges lie behind those that the batch has in use.

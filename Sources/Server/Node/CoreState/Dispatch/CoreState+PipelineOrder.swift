@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Hooks
 import Reactor
@@ -16,7 +17,7 @@ extension CoreState {
     }
 
     /// A core counts as stalled when one of its turns has taken so long.
-    private static var stallMillis: UInt64 { 20 }
+    private static var stallMillis: UInt64 { Bound.varied(20, atLeast: 1) }
 
     /// While a core is stalled or runs a long script, connections share no block, so that only those wait who need that core.
     @inline(never)

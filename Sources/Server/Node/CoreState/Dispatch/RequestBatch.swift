@@ -1,4 +1,5 @@
 import BasicContainers
+import Bounds
 import Buffers
 import Commands
 import Hooks
@@ -13,7 +14,7 @@ import Wire
 struct RequestBatch: ~Copyable {
     /// Requests after which a batch is executed even though more are there: enough to overlap memory latency, few
     /// enough that their table lines are still in the first-level cache when they are executed.
-    static let requestsMax = 64
+    static var requestsMax: Int { Bound.varied(64, atLeast: 1) }
     /// Ranges that there is always room for, and the most that stay after a batch.
     private static var rangesKept: (min: Int, max: Int) { (4096, 1 << 16) }
 

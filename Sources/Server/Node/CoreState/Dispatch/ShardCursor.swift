@@ -1,3 +1,5 @@
+import Bounds
+
 /// A shard's SCAN cursor as a small number. The proxy adds 22 bits to a node's cursor, and JavaScript counts exactly only to 2^53.
 ///
 ///     of the shard   | home 6 | prefix 24 |      a table of 2^d segments uses the d highest bits of the prefix
@@ -5,8 +7,8 @@
 ///
 /// So a node's cursors stay below about a tenth of the keys that it has.
 enum ShardCursor {
-    private static var prefixBits: UInt64 { 24 }
-    private static var homeBits: UInt64 { 6 }
+    private static var prefixBits: UInt64 { Bound.fixed(24, .scale) }
+    private static var homeBits: UInt64 { Bound.fixed(6, .scale) }
 
     static func pack(_ cursor: UInt64) -> UInt64 { reversed(cursor) << homeBits | cursor >> prefixBits }
 

@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Keyspace
 import Reactor
@@ -75,7 +76,7 @@ extension CoreState {
     }
 
     /// After so many bytes of replies to one core, the other cores and this core's clients are served first.
-    private static var servedBytesMax: Int { 8 << 20 }
+    private static var servedBytesMax: Int { Bound.varied(8 << 20, atLeast: 16) }
 
     /// Handles the mail that this core has sent to itself, including any that this produces.
     mutating func deliverToSelf() {

@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Persistence
 import Reactor
@@ -6,7 +7,7 @@ import Wire
 // Executes the records of the AOF at a node's start.
 extension CoreState {
     /// What a turn spends on the replay before it looks at its clients.
-    private static var replaySliceMicros: Int64 { 2000 }
+    private static var replaySliceMicros: Int64 { Bound.varied(2000, atLeast: 10) }
 
     /// A slice, which ends early when the shard has `ceiling` bytes.
     package mutating func continueReplay(upTo ceiling: Int) {

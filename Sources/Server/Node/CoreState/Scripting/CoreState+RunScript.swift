@@ -1,3 +1,4 @@
+import Bounds
 import Commands
 import Hooks
 import Reactor
@@ -8,7 +9,7 @@ import Wire
 // A script on the core that runs it: its locks, its time slices, its end.
 extension CoreState {
     /// How long a script runs before the core looks at its clients and its mail.
-    private static var sliceMillis: UInt64 { 5 }
+    private static var sliceMillis: UInt64 { Bound.varied(5, atLeast: 1) }
 
     /// Makes the script client, on a socket ID that the ring gives to nobody else.
     mutating func openScriptClient(on socket: SocketID) {
@@ -163,7 +164,8 @@ extension CoreState {
             in: run.request.database, holding: holder, isTLS: run.request.isTLS)
         clients.scriptTime = nil
         lending.isAllowed = base.coreCount > 1 && run.request.isExclusive && run.request.mayBorrowShards
-        scripting.reply.buffer.removeAll(keepingCapacity: scripting.reply.buffer.capacity <= 64 << 10)
+        scripting.reply.buffer.removeAll(
+            keepingCapacity: scripting.reply.buffer.capacity <= Bound.varied(64 << 10, atLeast: 1))
         if cluster.isOn, run.request.keyCount > 0 {
             let slot = Slot.of(key: arguments[3])
             run.slot = slot

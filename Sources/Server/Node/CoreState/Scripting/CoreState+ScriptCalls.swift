@@ -1,4 +1,5 @@
 import Access
+import Bounds
 import CacheTables
 import Commands
 import Hooks
@@ -46,7 +47,7 @@ extension CoreState {
     /// Makes the script client ready for another command.
     mutating func clearScriptClient() {
         let client = scriptClient
-        let isSmall = clients.connections[client].reply.buffer.capacity <= 64 << 10
+        let isSmall = clients.connections[client].reply.buffer.capacity <= Bound.varied(64 << 10, atLeast: 1)
         clients.connections[client].reply.buffer.removeAll(keepingCapacity: isSmall)
         clients.connections[client].reply.limit = .max
         if clients.hasExceededAccount(client) { clients.connections[client].account = nil }

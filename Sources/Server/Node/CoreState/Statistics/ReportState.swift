@@ -1,4 +1,5 @@
 import Admin
+import Bounds
 import Caching
 import Compression
 import Hooks
@@ -35,7 +36,7 @@ package final class CoreAnswer: Sendable {
 /// much as its answer, which cannot change before it wakes.
 package final class SleeperReport: Sendable {
     /// Some fields count time, such as the average TTL.
-    package static var ageMillisMax: UInt64 { 100 }
+    package static var ageMillisMax: UInt64 { Bound.fixed(100, .reporting) }
 
     package let answer = Mutex<(answer: CoreAnswer, at: Instant)?>(nil)
 }
@@ -52,8 +53,8 @@ package struct ReportState {
     package typealias Reader = (inout CoreState, [CoreAnswer]) -> Void
 
     /// So many connections are counted for every report. With more, a count is reused for this long for each of them.
-    package static var connectionsCountedMax: Int { 128 }
-    package static var reuseNanosPerConnection: UInt64 { 20_000 }
+    package static var connectionsCountedMax: Int { Bound.fixed(128, .reporting) }
+    package static var reuseNanosPerConnection: UInt64 { Bound.fixed(20_000, .reporting) }
 
     package var clients = ClientCounts()
     package var nextClientCount = Instant.past

@@ -1,3 +1,4 @@
+import Bounds
 import Hooks
 import Reactor
 import Service
@@ -28,14 +29,14 @@ struct RequestSampler {
     }
 
     /// A sample costs a system call. So `interval` grows up to this while samples come closer than `gapNanos`, and shrinks when they are rarer.
-    private static var intervalMax: UInt64 { 64 }
-    private static var gapNanos: UInt64 { 10_000_000 }
+    private static var intervalMax: UInt64 { Bound.fixed(64, .reporting) }
+    private static var gapNanos: UInt64 { Bound.fixed(10_000_000, .reporting) }
     /// A stall is noticed if it lasts this long after a sample, and `lateNanosMin` more.
-    private static var watchNanos: UInt64 { 30_000_000 }
-    private static var lateNanosMin: UInt64 { 5_000_000 }
-    private static var stallSamplesMax: Int { 64 }
+    private static var watchNanos: UInt64 { Bound.fixed(30_000_000, .reporting) }
+    private static var lateNanosMin: UInt64 { Bound.fixed(5_000_000, .reporting) }
+    private static var stallSamplesMax: Int { Bound.fixed(64, .reporting) }
     /// While so many are under way, no more begin.
-    static var samplesMax: Int { 1024 }
+    static var samplesMax: Int { Bound.fixed(1024, .reporting) }
 
     var receivesLeft: UInt64 = 1
     /// One receive in so many is sampled, on average.

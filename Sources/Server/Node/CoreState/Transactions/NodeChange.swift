@@ -1,4 +1,5 @@
 import Access
+import Bounds
 import Hooks
 import Reactor
 
@@ -24,7 +25,7 @@ package struct NodeChange {
     }
 
     /// A configuration or ACL file that takes longer lets the other clients go on.
-    package static let fileWaitMillisMax: UInt64 = 1000
+    package static var fileWaitMillisMax: UInt64 { Bound.fixed(1000, .notSimulated) }
 
     /// What holds for other connections until the change is complete. On every core.
     package var rulesBefore: EntryRules?
