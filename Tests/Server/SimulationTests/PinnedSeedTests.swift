@@ -6,8 +6,10 @@ import Testing
     private func check(_ seed: UInt64, reaches situation: String, with: [Switch] = [], without: [Switch] = [])
     {
         var scenario = Scenario(seed: seed)
-        scenario.switches = scenario.switches.subtracting([.defaultOrder, .smallBounds]).union(with)
-            .subtracting(without)
+        scenario.switches = scenario.switches.subtracting(Switch.allCases.drop { $0 != .defaultOrder }).union(
+            with
+        )
+        .subtracting(without)
         let (findings, situations, _) = Simulation.outcome(of: scenario)
         for finding in findings { Issue.record("\(scenario)\n\(finding)") }
         #expect(situations[situation] != nil, "the seed no longer reaches its situation")

@@ -9,8 +9,8 @@ extension Scenario {
         var ofRun = SimulatedRandom(seed: seed &* 7)
         var random = SimulatedRandom(
             seed: name.utf8.reduce(ofRun.next()) { $0 &* 1_099_511_628_211 ^ UInt64($1) })
-        // One small bound can keep a run from reaching another, so most runs shrink only some.
-        guard random.once(in: ofRun.pick([1, 2, 4, 8])) else { return range.upperBound }
+        // One small bound can keep a run from reaching another, so half of the runs shrink only some.
+        guard random.once(in: ofRun.pick([1, 1, 2, 4])) else { return range.upperBound }
         let spread = max(1, range.lowerBound) << random.below(6)
         return range.lowerBound + random.below(min(spread, range.count))
     }

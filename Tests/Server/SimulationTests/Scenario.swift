@@ -28,25 +28,36 @@ enum Switch: String, CaseIterable, Sendable {
     case defaultOrder
     /// Some of the node's internal bounds, or all, are small: `Scenario+Bounds.swift`.
     case smallBounds
+    /// The node has none of the features that a directive turns on, like most nodes.
+    case defaultNode
+    /// Pipelines are deep, and their commands need no step, so that waves grow long.
+    case longWaves
+    /// A client has tracking on and sends nothing.
+    case idleTracker
 
     static let drawnLast = allCases.drop { $0 != .loweredLimits }
+    fileprivate static let directives: Set<Switch> = [
+        .cluster, .corePorts, .aof, .aofStarts, .replica, .memoryLimit, .keyGroup, .largeReads, .compression,
+        .keyEvents,
+    ]
     fileprivate static let delays: Set<Switch> = [
         .slowCommands, .slowScripts, .stalls, .slowDisk, .slowReaders, .pauses, .blocking, .replica,
         .compression, .snapshots,
         .fsyncAlways, .backgroundWrites, .aofStarts, .rewrites,
     ]
 
-    /// It is on in one of so many seeds.
+    /// It is on in one of so many seeds, or, for `smallBounds`, off.
     fileprivate var rarity: Int {
         switch self {
         case .largeReads: 30
+        case .defaultNode: 5
         case .oneTag, .compression, .syncReplicas, .largeValues: 10
         case .cluster, .strictOrder, .replica, .keyGroup, .clockSteps, .leavingClients, .pauses: 6
         case .transactions, .scripts, .stalls, .slowCommands, .messages, .keptSteps, .busyReplies,
-            .repeatedKeys, .recounts, .defaultOrder, .smallBounds:
+            .repeatedKeys, .recounts, .defaultOrder, .longWaves:
             2
         case .aof, .memoryLimit, .slowScripts, .deepPipelines, .readCopies, .floods, .backgroundWrites,
-            .slowDisk, .largeLimits:
+            .slowDisk, .largeLimits, .idleTracker:
             3
         default: 4
         }
@@ -74,6 +85,9 @@ struct Scenario: Sendable, CustomStringConvertible {
 
     /// Whether a switch is on and can have an effect beside the others.
     subscript(_ name: Switch) -> Bool {
+        if switches.contains(.defaultNode), name == .defaultOrder || Switch.directives.contains(name) {
+            return name == .defaultOrder
+        }
         if name == .strictOrder, self[.defaultOrder] { return !self[.cluster] }
         guard switches.contains(name) else { return false }
         if Switch.delays.contains(name), self[.calm] { return false }
@@ -98,7 +112,8 @@ struct Scenario: Sendable, CustomStringConvertible {
         case .computedKeys, .slowScripts: return self[.scripts]
         case .busyReplies: return self[.slowScripts]
         // A script copies what it reads, and copies count toward `maxmemory`.
-        case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .snapshots: return !self[.largeReads]
+        case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .idleTracker, .snapshots:
+            return !self[.largeReads]
         // Without its replies, nobody knows which requests were refused halfway.
         case .leavingClients, .silentRequests:
             return !self[.busyReplies] && !self[.memoryLimit] && !self[.keyGroup]
@@ -114,7 +129,7 @@ extension Scenario {
         cores = random.pick([1, 2, 2, 2, 3, 3, 4, 4, 8])
         clients = 2 + random.below(7)
         requests = random.pick([100, 200, 400, 800])
-        switches = Set(Switch.allCases.filter { random.once(in: $0.rarity) })
+        switches = Set(Switch.allCases.filter { random.once(in: $0.rarity) != ($0 == .smallBounds) })
     }
 }
 

@@ -150,10 +150,12 @@ final class Simulation {
                 try ask(connectSubscriber(), Request("SUBSCRIBE", "__keyevent@0__:set"))
             }
         }
+        if scenario[.idleTracker] { try ask(connect(), Request("CLIENT", "TRACKING", "ON")) }
         for _ in 0..<scenario.clients { try addWorker() }
         try fill()
         (depthMax, pauseMicrosMax) = (
-            scenario[.deepPipelines] ? 60 : random.pick([1, 4, 8]), random.pick([30, 300, 3000])
+            scenario[.deepPipelines] || scenario[.longWaves] ? 60 : random.pick([1, 4, 8]),
+            random.pick([30, 300, 3000])
         )
     }
 

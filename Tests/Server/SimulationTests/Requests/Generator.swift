@@ -62,6 +62,11 @@ struct Generator {
         }
         if scenario[.storedResults] { chosen += Template.results + Template.results }
         if scenario[.largeReads] { chosen = Template.reads }
+        if scenario[.longWaves] {
+            chosen.removeAll {
+                $0.isForWholeShards || CommandTable.profile(of: $0.command).route == .multiKey
+            }
+        }
         for template in chosen { templates += repeatElement(template, count: random.once(in: 10) ? 12 : 1) }
 
         let (tagCount, perFamily) = (
