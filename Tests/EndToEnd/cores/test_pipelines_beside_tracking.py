@@ -28,7 +28,7 @@ def random_pipeline(chance):
 @pytest.mark.parametrize("core_count", [2, 4])
 @pytest.mark.parametrize("tracker", ["stays", "comes-and-goes"])
 def test_deep_pipelines_get_the_replies_of_redis(start, oracle, core_count, tracker):
-    node = start(cores=core_count)
+    node = start({"cpu-pinning": "no"}, cores=core_count)
     chance = random.Random(settings.seed())
     switches = [("CLIENT", "TRACKING", state) for state in ("OFF", "ON") * 20 if tracker == "comes-and-goes"]
     with node.connect() as client, node.connect() as cache, oracle.connect() as model, ThreadPoolExecutor(1) as pool:
