@@ -77,6 +77,16 @@ import Testing
             without: [.calm])
     }
 
+    /// Without room for all its shares in the block, such a transaction ends the node.
+    @Test(arguments: [1, 2, 11, 18] as [UInt64]) func aBatchFillsUpBesideATrackingClient(seed: UInt64) {
+        var scenario = Scenario(seed: seed)
+        scenario.switches.formUnion([.defaultNode, .idleTracker, .transactions, .longWaves, .smallBounds])
+        scenario.bounds = ["HopBatch.requestsMax": 2]
+        let outcome = Simulation.outcome(of: scenario)
+        for finding in outcome.findings { Issue.record("\(scenario)\n\(finding)") }
+        #expect(outcome.smallBounds == scenario.bounds)
+    }
+
     @Test func aClusterThatHasJustComeUp() {
         check(
             280_002_179, reaches: "a request reaches its core before the news that the cluster is up",
