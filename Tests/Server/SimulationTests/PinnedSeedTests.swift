@@ -87,6 +87,12 @@ import Testing
         #expect(outcome.smallBounds == scenario.bounds)
     }
 
+    @Test func mailThatComesDuringALargeRequestRunsAtThePresent() {
+        let outcome = Simulation.outcome(of: Scenario(seed: 1_430_000_982))
+        for finding in outcome.findings { Issue.record("\(finding)") }
+        #expect(outcome.situations["mail has come while a large request was received"] != nil)
+    }
+
     @Test func aClusterThatHasJustComeUp() {
         check(
             280_002_179, reaches: "a request reaches its core before the news that the cluster is up",

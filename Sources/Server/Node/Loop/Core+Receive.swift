@@ -88,6 +88,8 @@ extension Core where Ring: ~Copyable {
             state.clients.connections[index].receivedLargeArgument()
             noteSituation("mail has come while a large request was received", if: !state.base.office.isEmpty)
             // These bytes may have been sent after the turn began, by a client that knows of mail which has come since.
+            // That mail may be younger than the latest look at the clock.
+            state.base.followTime(to: Cycles.now())
             state.drainOlderMail()
             guard state.clients.isCurrent(socket) else { return }
             executeBuffered(index)
