@@ -153,7 +153,8 @@ extension Call {
 }
 
 extension CommandError {
-    func write(for call: borrowing Call, reply: inout ReplyWriter) {
+    /// Not inlined, so that a command that succeeds prepares nothing for it.
+    @inline(never) func write(for call: borrowing Call, reply: inout ReplyWriter) {
         write(for: call.command, call.arguments, reply: &reply)
     }
 }

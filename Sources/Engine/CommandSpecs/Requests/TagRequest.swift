@@ -2,7 +2,7 @@ import CacheTables
 import Wire
 
 extension CommandID {
-    @inline(__always) package var invalidatesTags: Bool {
+    @inlinable @inline(__always) package var invalidatesTags: Bool {
         self == .tagInvalidate || self == .tagInvalidatePrefix || self == .tagApply
     }
 }

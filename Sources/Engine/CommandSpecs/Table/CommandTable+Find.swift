@@ -16,7 +16,7 @@ extension CommandTable {
     }
 
     /// The process's index, for whoever looks up a command now and then; a core has one of its own.
-    static let index = CommandIndex()
+    @usableFromInline static let index = CommandIndex()
 
     /// Indexed by the container's `CommandID.rawValue`.
     private static let subcommandNames: [[(name: PackedName, id: SubcommandID)]] = {

@@ -13,7 +13,7 @@ import Wire
     /// Where it runs.
     package let route: Route
     /// How it appears in the journal.
-    package let propagation: Propagation
+    @usableFromInline package let propagation: Propagation
 
     init(_ spec: CommandSpec) {
         // A container that runs on a shard writes if one of its subcommands does.
@@ -99,5 +99,6 @@ import Wire
 
 extension CommandTable {
     /// The profile of a command.
+    @inlinable @inline(__always)
     package static func profile(of id: CommandID) -> CommandProfile { index.profile(of: id) }
 }

@@ -4,7 +4,7 @@
 /// - `specs` and `subcommandSpecs`: all there is, for documentation, access control, configuration, tests;
 /// - `profile(of:)`: sixteen bytes a command, for dispatch (CommandTable+Profile);
 /// - `find(_:)`: from a name to its id (CommandTable+Find).
-package enum CommandTable {
+@usableFromInline package enum CommandTable {
     /// Every command, indexed by `CommandID.rawValue`.
     package static let specs: [CommandSpec] = {
         let families = [

@@ -1,5 +1,5 @@
 /// How a write command appears in the journal. Every write command's spec names one.
-package enum Propagation: BitwiseCopyable, Sendable {
+@usableFromInline package enum Propagation: BitwiseCopyable, Sendable {
     /// As it came: on the same state it does the same.
     case verbatim
     /// SET key value, with PXAT where the key expires; DEL where it is gone. For what depends on the time, on a
