@@ -139,8 +139,9 @@ extension CoreState {
         // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { base.node.multiWrites.begin(on: base.id) }
         if isWrite || isTransaction, isFenced {
-            if isWrite, own.writesFormBlocks { base.outbox.writeOrder.needsBlock = true }
-            // An open block counts even if its reason has gone since, as when the last tracking client has left in this turn.
+            // A write across cores enters the journal as one block.
+            if isWrite, own.expectsJournal { base.outbox.writeOrder.needsBlock = true }
+            // Only the outbox knows whether a block is open: an earlier write may have begun it, for any reason.
             if base.outbox.writeOrder.needsBlock { base.outbox.makeRoomInBlock(forWave: wave) }
         }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
