@@ -100,7 +100,8 @@ import Reactor
                 print("seed \(scenario.seed), \(scenario.requests) requests, \(count) times: \(name)")
             }
             if options.printsBounds {
-                print("seed \(scenario.seed): " + bounds.map { "\($0)=\($1)" }.sorted().joined(separator: " "))
+                print(
+                    "seed \(scenario.seed): " + bounds.map { "\($0)=\($1)" }.sorted().joined(separator: " "))
             }
             if let digest { print("digest \(scenario.seed) \(digest.text)") }
             guard let finding = findings.first else { continue }
