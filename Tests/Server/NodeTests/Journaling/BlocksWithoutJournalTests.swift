@@ -6,10 +6,7 @@ import Testing
 /// Without a journal, only the order of a pipeline's invalidations needs blocks.
 @Suite struct BlocksWithoutJournalTests {
     @Test func aLoneWriteAcrossCoresMakesNoReaderWaitForASlowCore() throws {
-        var tuning = CoreTuning()
-        tuning.hasStrictOrder = true
-        let harness = try NodeHarness(seed: 1, cores: 2)
-        for core in 0..<2 { harness.retune(core, tuning) }
+        let harness = try NodeHarness(seed: 1, cores: 2, cutsStreams: false) { $0.hasStrictOrder = true }
         let (tracker, writer, reader) = (
             harness.connect(core: 0), harness.connect(core: 0), harness.connect(core: 0)
         )
