@@ -3,6 +3,8 @@ import Synchronization
 /// Figures that one core writes and the others read, outside their ordinary turns. Shared; one writer. The padding keeps
 /// the owner's writes off the cache lines of other objects and of what other cores write.
 package final class CorePanel: Sendable {
+    /// A key for which clients are blocked may have something that this core has not given them yet.
+    package let owesWaiters = Atomic(false)
     private let paddingBefore = SIMD8<UInt64>()
     /// Bytes of its largest client that `maxmemory-clients` may evict, or more.
     package let largestClientBytes = Atomic<Int>(0)

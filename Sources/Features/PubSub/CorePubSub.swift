@@ -97,17 +97,15 @@ package struct CorePubSub: ~Copyable {
     /// The cluster's routing table has changed.
     package mutating func noteNewRoutes() { (routesHaveChanged, hasWork) = (true, true) }
 
-    /// Takes the shard's keyspace events. They are dropped while the node has no subscriber or loads its data.
+    /// Takes the shard's keyspace events. They are dropped while nobody can receive them, or the node loads its data.
     package func takeNotifications(from shard: inout Shard, isLoading: Bool) -> KeyNotifications {
-        let events = exchange(&shard.events, with: [])
-        let isWanted = directory.listeningCoreCount > 0 && !isLoading
-        return KeyNotifications(isWanted ? events : [], classes: shard.eventClasses)
+        var events = exchange(&shard.events, with: [])
+        if isLoading || directory.listeningCoreCount == 0 { events = [] }
+        if !directory.hasWriteListeners { events.removeAll { $0.kind.isSubset(of: .ofWrites) } }
+        return KeyNotifications(events, classes: shard.eventClasses)
     }
 
     // MARK: Publishers
-
-    /// How many of a client's PUBLISH commands wait for other cores; nil for none.
-    package func unansweredCount(of client: ClientID) -> Int? { unanswered[client] }
 
     /// Whether this core's subscribers may get a message now. If other cores have subscribers too, all get it in the turn's batch.
     package func deliversAtOnce(_ message: Publication) -> Bool {

@@ -6,6 +6,8 @@ package struct KeyNotifications: Sequence, IteratorProtocol {
     private let classes: KeyEventClasses
     /// The rest of the current event's messages, last first.
     private var pending: [Publication] = []
+    /// How the channels of one database begin, as far as that has been needed.
+    private var prefixes: (database: Int, bytes: [(kind: NotificationChannel, bytes: [UInt8])]) = (0, [])
 
     init(_ events: [KeyEvent], classes: KeyEventClasses) {
         (self.events, self.classes) = (events.makeIterator(), classes)
@@ -20,7 +22,7 @@ package struct KeyNotifications: Sequence, IteratorProtocol {
     }
 
     private mutating func addMessages(of event: KeyEvent) {
-        let (name, key) = (Array("\(event.name)".utf8), event.key)
+        let (name, key) = (Array(event.name.description.utf8), event.key)
         if classes.contains(.byKey) { add(.keyspace, event, key, name) }
         if classes.contains(.byEvent) { add(.keyevent, event, name, key) }
         guard !event.fields.isEmpty else { return }
@@ -40,10 +42,15 @@ package struct KeyNotifications: Sequence, IteratorProtocol {
     private mutating func add(
         _ kind: NotificationChannel, _ event: KeyEvent, _ subject: [UInt8], _ payload: [UInt8]
     ) {
-        pending.append(
-            Publication(
-                channel: kind.prefix(database: event.database) + subject, payload: payload,
-                eventKey: event.key))
+        if prefixes.database != event.database { prefixes = (event.database, []) }
+        let known = prefixes.bytes.first { $0.kind == kind }?.bytes
+        let prefix = known ?? kind.prefix(database: event.database)
+        if known == nil { prefixes.bytes.append((kind, prefix)) }
+        var channel: [UInt8] = []
+        channel.reserveCapacity(prefix.count + subject.count)
+        channel += prefix
+        channel += subject
+        pending.append(Publication(channel: channel, payload: payload, eventKey: event.key))
     }
 
     /// `length:bytes`

@@ -1,4 +1,5 @@
 import CacheTables
+import Keyspace
 import Synchronization
 
 /// Which names and which cores have subscribers. Shared; changed only by a name's first and last subscriber on a core.
@@ -20,6 +21,8 @@ package final class SubscriptionDirectory: Sendable {
     /// By `NameHash`: bit `core % 64` is set if a core may have such a subscription. Written under the lock, like `prefixLengths`.
     private let filter = InlineArray<4096, Atomic<UInt64>> { _ in Atomic(0) }
     private let prefixLengths = Atomic<UInt64>(0)
+    /// How many names may receive the keyspace events of writes, counted once for each core.
+    private let writeListenerCount = Atomic<Int>(0)
 
     package init() {}
 
@@ -28,6 +31,11 @@ package final class SubscriptionDirectory: Sendable {
         let key = kind == .pattern ? NameHash.prefix(of: name) : name[...]
         let (place, bit) = (Self.place(of: NameHash(key)), UInt64(1) << UInt64(core % 64))
         let hashed = SubscriptionName(name)
+        if kind != .shardChannel,
+            NotificationChannel.mayReportWrites(to: name, beginningWith: kind == .pattern ? key : nil)
+        {
+            writeListenerCount.add(change, ordering: .releasing)
+        }
         entries.withLock { entries in
             _ = Self.add(change, to: &entries.names[kind][hashed])
             let names = Self.add(change, to: &entries.cores[core])
@@ -53,6 +61,14 @@ package final class SubscriptionDirectory: Sendable {
 
     /// How many cores have subscribers. Takes no lock.
     package var listeningCoreCount: Int { coreCount.load(ordering: .acquiring) }
+
+    /// Whether anybody may receive the keyspace events of writes. Takes no lock.
+    package var hasWriteListeners: Bool { writeListenerCount.load(ordering: .acquiring) > 0 }
+
+    /// The cores that have a subscriber for a message, and perhaps others. Takes no lock.
+    package func listeningCores(for message: Publication) -> [Int] {
+        listeningCores(among: candidates(for: message))
+    }
 
     /// The cores that have subscribers, in ascending order. Takes no lock.
     package var listeningCores: [Int] { listeningCores(among: .max) }

@@ -121,6 +121,12 @@ package struct Subscriptions {
         return (clients(of: message.channel, .channel), patterns(matching: message.channel))
     }
 
+    package func receiverCount(of message: Publication) -> Int {
+        guard !isEmpty else { return 0 }
+        let (direct, byPattern) = audience(of: message)
+        return byPattern.reduce(direct.count) { $0 + $1.clients.count }
+    }
+
     /// The patterns that match a channel, with their clients.
     package func patterns(matching channel: [UInt8]) -> [(pattern: [UInt8], clients: [Client])] {
         var found: [(pattern: [UInt8], clients: [Client])] = []

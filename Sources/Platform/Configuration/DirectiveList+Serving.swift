@@ -111,9 +111,6 @@ extension Directive {
             "maximum size of a shard, which reserves up to twice as much address space; 0: 30gb, or more if a core's share of maxmemory is above 16gb"
         ),
         .init(
-            "unsafe-unordered-multishard", .flag, "no", .atStart, unorderedStanding, .cores,
-            "for tests only: commands on several cores' keys run unordered, so half of one can be seen"),
-        .init(
             "io-threads", .integer(1...128), "1", .atStart, .accepted(Reason.cores), .cores,
             "threads that read and write for the main one"),
         .init(
@@ -133,15 +130,6 @@ extension Directive {
             "bgsave_cpulist", alias: "bgsave-cpulist", .text, "", .atStart, .accepted(Reason.noFork), .cores,
             "CPUs of the snapshot writer"),
     ]
-
-    /// Whoever measures what the ordering is for builds for debugging.
-    private static var unorderedStanding: Standing {
-        #if DEBUG
-            .honoured
-        #else
-            .refused("this build always keeps commands on several cores' keys in order")
-        #endif
-    }
 
     static let memoryDirectives: [Directive] = [
         .init(
@@ -264,7 +252,7 @@ extension Directive {
             "maximum size of one request argument"),
         .init(
             "pipeline-order", .choice(["auto", "parallel", "strict"]), "auto", .live, .honoured, .clients,
-            "strict: a pipeline takes effect in its order; parallel: only for each key; auto: parallel in cluster mode, else strict"
+            "strict: a pipeline takes effect in its order; parallel: only on each core; auto: parallel in cluster mode, else strict"
         ),
         .init(
             "notify-keyspace-events", .keyspaceEvents, "", .live, .honoured, .clients,

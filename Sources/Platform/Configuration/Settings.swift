@@ -115,8 +115,6 @@ package struct Settings: Sendable, Equatable {
     package var hugePages: Bool
     /// Whether to bind memory to the core's NUMA node.
     package var numa: Bool
-    /// Whether commands on several shards are atomic. False only for the test that shows what that is for.
-    package var ordersMultiShardCalls: Bool
     /// Address space for each shard; 0: chosen from the machine's memory.
     package var shardReserveBytes: UInt64
 

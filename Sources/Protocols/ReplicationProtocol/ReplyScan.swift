@@ -18,7 +18,11 @@ package enum ReplyScan {
     }
 
     /// Replaces each reply from `start` on by an error. Errors and pushes stay as they are.
-    package static func fail(from start: Int, in writer: inout ReplyWriter, with error: String) {
+    /// - Parameter chosen: by reply, pushes aside: whether it is replaced. Those behind the last one are.
+    package static func fail(
+        from start: Int, in writer: inout ReplyWriter, only chosen: [Bool]? = nil, with error: String
+    ) {
+        var chosen = (chosen ?? [])[...]
         let replies = writer.buffer.bytes.from(start).copied()
         writer.buffer.truncate(to: start)
         // A script chooses the length of its status or error.
@@ -30,7 +34,9 @@ package enum ReplyScan {
             position = element.end
             missing += element.parts - 1
             guard missing == 0 else { continue }
-            if "-!>".utf8.contains(replies[first]) {
+            if replies[first] == UInt8(ascii: ">") || chosen.popFirst() == false
+                || "-!".utf8.contains(replies[first])
+            {
                 writer.buffer.append(replies[first..<position])
             } else {
                 writer.error(error)

@@ -1,11 +1,9 @@
 """Nobody sees half of a command that touches several cores.
 
 Writers change several keys of different cores in one command, readers fetch them all in one command; every
-reader must see the keys in agreement. Each race runs for a while on two cores and must never tear; the same
-race against a node whose ordering is switched off must tear, or the race would prove nothing.
+reader must see the keys in agreement. Each race runs for a while on two cores and must never tear.
 """
 
-import os
 import re
 import threading
 import time
@@ -20,7 +18,6 @@ from support.slots import core, keys_on_each_core
 
 CORES = 2
 SECONDS = settings.scaled(settings.by_tier(0.4, 1.5), 30)
-UNORDERED_SECONDS = 20  # at most; one torn read ends it
 BATCH = 20  # commands in a pipeline
 CONNECTIONS = 8  # of each thread: many requests under way at once are what makes a race
 KEYS = keys_on_each_core(CORES, 3)
@@ -163,25 +160,6 @@ def test_no_torn_reads(ordered, name):
     assert not runners.failures
     assert not runners.torn, f"after {runners.reads} reads: {shown(runners.torn[0])}"
     assert runners.reads > 100, "too few reads to mean anything"
-
-
-@pytest.fixture(scope="module")
-def unordered():
-    """A debug build with its ordering switched off."""
-    if settings.is_redis(settings.CORONET):
-        pytest.skip("redis-server has one core")
-    if not os.path.exists(settings.UNORDERED):
-        pytest.skip(f"{settings.UNORDERED} does not exist: tuning/build --product coronet, or set CORONET_UNORDERED")
-    with Server(binary=settings.UNORDERED, cores=CORES, directives={"unsafe-unordered-multishard": "yes"}) as server:
-        yield server
-
-
-@pytest.mark.parametrize("name", ["MSET", "MSETNX and DEL", "RENAME"])
-@pytest.mark.long
-def test_the_race_tears_without_ordering(unordered, name):
-    runners = Runners(unordered, RACES[name], UNORDERED_SECONDS).run()
-    assert not runners.failures
-    assert runners.torn, f"{runners.reads} reads and none torn: this race cannot fail"
 
 
 def test_one_connection_sees_its_own_order(ordered):

@@ -76,6 +76,20 @@ def test_only_other_clients_get_busy(start, cores, sent, follower):
             wait_for(lambda: not is_busy(other, "PING"), "still BUSY")
 
 
+def test_a_reader_of_what_was_written_ahead_of_an_endless_script_is_answered(start):
+    node = start({"busy-reply-threshold": 0, "appendonly": "yes"}, cores=2)
+    with node.connect() as client, node.connect() as first, node.connect() as second, node.connect() as admin:
+        admin.ask("FUNCTION", "LOAD", "#!lua name=endless\nredis.register_function('endless', function() while true do end end)")
+        client.send(encoded([*[("SET", key, 1) for key in (C, D)] * 2, ("FCALL", "endless", 1, B)]))
+        wait_for(lambda: b"duration_ms" in admin.command("FUNCTION", "STATS"), "the function has not begun")
+        first.send(encode("GET", C))
+        second.send(encode("GET", D))
+        wait_for(lambda: admin.ask("CLIENT", "LIST").count(b"cmd=get") == 2, "the reads have not arrived")
+        assert admin.ask("CONFIG", "SET", "busy-reply-threshold", 10) == b"OK"
+        assert all(reader.read().startswith((b"-BUSY", b"$1\r\n1")) for reader in (first, second))
+        assert admin.ask("FUNCTION", "KILL") == b"OK"
+
+
 READS = {
     "GET": lambda key: [("GET", key)],
     "MGET": lambda key: [("MGET", key, *(b"{%s}absent" % tag for tag in (A, B)))],

@@ -263,9 +263,8 @@ def test_long_transactions_across_cores_do_the_same_as_in_redis(start, redis, se
     assert_copies(node, replica)
 
 
-@pytest.mark.parametrize("other", [("ZUNIONSTORE", KEYS[2], 1, KEYS[3]), ("GET", KEYS[2])])
-def test_a_transaction_that_may_take_long_or_read_much_borrows_no_shard(start, other):
-    node = node_with(start)
+def test_a_transaction_that_may_take_long_borrows_no_shard(start):
+    node, other = node_with(start), ("ZUNIONSTORE", KEYS[2], 1, KEYS[3])
     with node.connect() as client:
         replies = client.pipeline([("MULTI",), *[("COPY", KEYS[0], KEYS[1])] * 40, other, ("EXEC",)])
     assert len(parse(replies[-1])) == 41

@@ -52,14 +52,18 @@ def mget(connection, items, null=b"$-1\r\n"):
 
 
 def gets_in_transaction(connection, items, last=(), last_reply=b""):
-    commands = [("GET", key) for key, _ in items] + ([last] if last else [])
+    commands = [*(("GET", key) for key, _ in items), *last]
     request = b"".join(encode(*command) for command in [("MULTI",), *commands, ("EXEC",)])
     queued = b"+OK\r\n" + b"+QUEUED\r\n" * len(commands) + b"*%d\r\n" % len(commands)
     return exchange_resp(connection, request) == queued + b"".join(bulk(value) for _, value in items) + last_reply
 
 
 def gets_in_transaction_that_locks(connection, items):
-    return gets_in_transaction(connection, items, ("PUBLISH", "news", "read"), b":0\r\n")
+    return gets_in_transaction(connection, items, [("PUBLISH", "news", "read")], b":0\r\n")
+
+
+def gets_in_transaction_that_borrows(connection, items):
+    return gets_in_transaction(connection, items, [("COPY", "{a}absent", "{b}absent")] * 40, b":0\r\n" * 40)
 
 
 def mget_resp3(connection, items):
@@ -84,7 +88,7 @@ def binary(connection, items):
     return found == [(0, index, key, value) for index, (key, value) in enumerate(items) if value is not None]
 
 
-READS = [gets, gets_in_transaction, gets_in_transaction_that_locks, mget, mget_resp3, text, meta, binary]
+READS = [gets, gets_in_transaction, gets_in_transaction_that_locks, gets_in_transaction_that_borrows, mget, mget_resp3, text, meta, binary]
 # The cores of the node, and whether all keys share one of them.
 LAYOUTS = {"1core": (1, False), "2cores-one-owner": (2, True), "2cores": (2, False), "8cores": (8, False)}
 

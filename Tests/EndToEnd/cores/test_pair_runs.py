@@ -1,4 +1,4 @@
-"""Pipelined multi-key commands whose keys lie on two cores share their locks and messages. The outcome equals that of redis-server."""
+"""The outcome of pipelined multi-key commands whose keys lie on two cores equals that of redis-server."""
 
 import concurrent.futures
 import random

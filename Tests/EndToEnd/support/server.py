@@ -25,7 +25,7 @@ STOP_SECONDS = 20
 
 # Directives of ours that redis-server would refuse; dropped when Redis stands in.
 OURS = ("io-backend", "cpus", "cpu-pinning", "huge-pages", "numa", "shard-reserve", "core-ports", "core-port-base", "receive-buffers",
-        "receive-buffer-size", "ring-entries", "unsafe-unordered-multishard", "log-format", "aof-checksums",
+        "receive-buffer-size", "ring-entries", "log-format", "aof-checksums",
         "aof-commit-method", "rdb-direct-min-size", "registered-files", "receive-bundles", "zero-copy-send-min-size",
         "busy-poll-usecs", "prefer-busy-poll", "connection-steering", "connection-migration", "core-realtime",
         "aof-background-writes", "debug-hold-load")

@@ -68,8 +68,8 @@ struct CorePubSubTests {
         guard case .request(.answer(let publishers, let receivers)) = origin.actions.next() else {
             throw Unexpected()
         }
-        let unanswered = origin.unansweredCount(of: publisher.client)
-        #expect(publishers == [publisher, publisher] && receivers == [2, 1] && unanswered == nil)
+        let isAnswered = origin.canAnswerAtOnce(publisher.client, awaitsBus: false)
+        #expect(publishers == [publisher, publisher] && receivers == [2, 1] && isAnswered)
     }
 
     @Test func aPublisherWaitsForTheClusterBus() throws {

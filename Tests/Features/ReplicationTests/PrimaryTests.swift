@@ -125,7 +125,7 @@ struct PrimaryTests {
         replies.ok()
         core.state.settleHeldWrites(
             of: client(1), HeldClient(), by: core.state.shared.offsets, replies: &replies)
-        let blocks = core.state.blocksBehindHeldWrites(client(1), before: .write)
+        let blocks = core.state.blocksBehindHeldWrites(client(1), isBrief: true, isWrite: true)
         #expect(blocks)
         if isAcknowledged { core.command("REPLCONF", "ACK", "\(core.journal.offset)", from: replica) }
         core.pass(millis: 50_000)

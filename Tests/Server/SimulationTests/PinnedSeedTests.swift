@@ -17,14 +17,13 @@ import Testing
 
     @Test(arguments: [
         (960_000_022, "CLIENT REPLY drops a reply with a large value"),
-        (964_001_453, "a SORT with a pattern runs at the earlier time of its step"),
+        (964_001_453, "a request runs at the earlier time of its step"),
         (960_000_806, "a copy is read during its owner's turn with a write"),
         (1_280_003_343, "a core finds no key with a TTL to evict far above a limit"),
         (960_001_528, "a group gets a key to evict while it is below its limit"),
         (960_000_151, "a group is full at EXEC"),
         (960_000_980, "a group is full just after a RESTORE"),
         (960_000_903, "a group's keys that could be evicted are locked"),
-        (960_001_693, "a relay on a full node must keep its keys"),
         (960_001_586, "a request arrives while an excess is evicted"),
         (960_000_308, "a shard grows while it counts the keys of its groups"),
         (960_000_938, "a time slice ends within a wave"),
@@ -87,10 +86,16 @@ import Testing
         #expect(outcome.smallBounds == scenario.bounds)
     }
 
-    @Test func mailThatComesDuringALargeRequestRunsAtThePresent() {
-        let outcome = Simulation.outcome(of: Scenario(seed: 1_430_000_982))
+    @Test(arguments: [
+        (1_430_000_982, "mail has come while a large request was received"),
+        (1_440_003_581, "a message waits on a node of one core"),
+        (1_440_003_123, "a request finds that an owner has kept its shard"),
+        (1_440_003_336, "a request runs at the earlier time of its step"),
+    ])
+    func withAllItsSwitches(seed: UInt64, situation: String) {
+        let outcome = Simulation.outcome(of: Scenario(seed: seed))
         for finding in outcome.findings { Issue.record("\(finding)") }
-        #expect(outcome.situations["mail has come while a large request was received"] != nil)
+        #expect(outcome.situations[situation] != nil, "the seed no longer reaches its situation")
     }
 
     @Test func aClusterThatHasJustComeUp() {

@@ -14,6 +14,7 @@ extension Simulation {
         for request in clients.flatMap(\.requests) where request.ranAt == .max { try judge(notRun: request) }
         let reference = Reference(history.space, databaseCount: scenario[.twoDatabases] ? 2 : 1)
         reference.evictsOnlyVolatileKeys = policy.hasPrefix("volatile")
+        reference.isStrict = scenario[.strictOrder]
         history.check {
             try tokens.judge(
                 mayLoseKeys: [.memoryLimit, .wholeShards, .clockSteps].contains { scenario[$0] })

@@ -125,7 +125,9 @@ extension Simulation {
                     request.knownAt = min(request.knownAt, event)
                 } else if parts.first?.text == "invalidate" {
                     for key in parts[1].elements ?? [.bulk([])] {
-                        if case .bulk(let name) = key { client.invalidatedAt[name] = event }
+                        if case .bulk(let name) = key {
+                            client.invalidatedAt[name, default: []].append(event)
+                        }
                     }
                 }
             }

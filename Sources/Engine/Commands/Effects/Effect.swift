@@ -3,6 +3,11 @@ import Keyspace
 import Wire
 
 extension Call {
+    /// Whether the journal gets the call as it came, since the data alone determine what it does.
+    package var isRecordedVerbatim: Bool {
+        CommandTable.profile(of: command).propagation == .verbatim && !hasNewerOptions
+    }
+
     /// Whether Redis 7.0 would refuse a call that is otherwise journaled verbatim. Then the journal gets its result.
     var hasNewerOptions: Bool {
         switch command {

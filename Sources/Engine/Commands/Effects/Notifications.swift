@@ -2,6 +2,23 @@ import Keyspace
 import Memcached
 import Wire
 
+extension Call {
+    /// The classes of the events that a write may cause. Only the most common writes are told apart.
+    package var eventClasses: KeyEventClasses {
+        let ofAnyWrite = KeyEventClasses.replacements.union(.new)
+        return switch command {
+        case .set where arguments.count == 3: ofAnyWrite.union(.string)
+        case .mset, .setnx, .incr, .incrby, .decr, .decrby, .append: ofAnyWrite.union(.string)
+        case .set, .setex, .psetex: ofAnyWrite.union([.string, .generic])
+        case .lpush, .rpush: ofAnyWrite.union(.list)
+        case .sadd: ofAnyWrite.union(.set)
+        case .zadd, .zincrby: ofAnyWrite.union(.sortedSet)
+        case .del, .unlink, .expire, .pexpire: .generic
+        default: .ofWrites
+        }
+    }
+}
+
 // Which keyspace notifications a write causes, under Redis's event names.
 extension Shard {
     /// After a call that has changed this shard. DEL and the commands that go through `MultiKey.apply` notify key by key.

@@ -83,9 +83,13 @@ struct ListMove: SpanningCommand {
         }
         _ = try pieces[1]
         reply.bulk(element.span.raw)
-        let push = [Array((to == .front ? "LPUSH" : "RPUSH").utf8), call.arguments[2].copied(), element]
-        let pop = [Array((from == .front ? "LPOP" : "RPOP").utf8), call.key.copied()]
-        return .write([.running(push, key: 2, of: call), .running(pop, key: 1, of: call, frees: true)])
+        return .write([
+            .running(
+                to == .front ? .lpush : .rpush, to == .front ? "LPUSH" : "RPUSH", key: 2, element, of: call),
+            .running(
+                from == .front ? .lpop : .rpop, from == .front ? "LPOP" : "RPOP", key: 1, of: call,
+                frees: true),
+        ])
     }
 
     private func element(of list: CollectionRef, on shard: borrowing Shard) -> [UInt8] {

@@ -80,43 +80,6 @@ struct FirstPop: SpanningCommand {
         return ReplyPart(reply)
     }
 
-    /// One visit in a `RelayBatch`. It pops from a key here if no earlier key on the other side may have something.
-    ///
-    /// The keys before `member.firstUntried` are empty. `member.rank` is the first one on the other side that may not be.
-    static func visit(
-        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ visit: inout RelayVisit,
-        on shard: inout Shard, effects: inout EffectLog
-    ) throws(CommandError) -> RelayVisit.Step {
-        // Its reply, even an error, has to wait for its turn.
-        guard !member.isEarly || (try? FirstPop(call, version: visit.reply.version)) != nil else {
-            return .wait
-        }
-        let request = try FirstPop(call, version: visit.reply.version)
-        var (bound, own) = (Int(member.rank), keys.count)
-        while member.stage == .start, keys[bound].side == visit.side { bound += 1 }
-        for position in Int(member.firstUntried)..<keys.count where keys[position].side == visit.side {
-            guard shard.find(keys[position], of: call, .alter) != nil else { continue }
-            guard position < bound else {
-                own = position
-                break
-            }
-            guard !member.isEarly else { return .wait }
-            var collection = try shard.writeCollection(request.kind, call, key: keys[position].index)
-            var journal = effects.isOn ? effects.beginRecords() : Records()
-            request.pop(
-                &collection, call, key: keys[position].index, on: &shard, reply: &visit.reply,
-                journal: &journal)
-            if journal.isOn { effects.endRecords(&journal, of: call, on: &shard) }
-            return .done
-        }
-        guard bound < keys.count else {
-            request.replyEmpty(call, &visit.reply)
-            return .done
-        }
-        (member.stage, member.firstUntried, member.rank) = (.crossed, Int32(bound), Int32(own))
-        return own < keys.count || member.isEarly ? .travel : .leave
-    }
-
     func isBlank(_ piece: Piece) -> Bool { piece == nil }
 
     mutating func decide(

@@ -5,7 +5,7 @@ extension KeyWrite {
     /// A write that is more than a string or a removal.
     enum Action: Sendable {
         case replace(@Sendable (borrowing Call, inout Shard) throws(CommandError) -> Void)
-        case command(CommandID, [[UInt8]])
+        case command(CommandID, name: StaticString, argument: [UInt8]?)
     }
 
     /// Whether it needs no memory, so that it can wait until the others have found theirs.
@@ -22,16 +22,13 @@ extension KeyWrite {
     }
 
     /// Runs an ordinary command whose only key is its first argument; the journal and notifications get that command.
-    static func running(_ words: [[UInt8]], key keyIndex: Int, of call: borrowing Call, frees: Bool = false)
-        -> KeyWrite
-    {
-        let name = words[0]
-        guard let command = CommandTable.find(name.span.raw) else {
-            preconditionFailure("a write runs a command of the table")
-        }
+    static func running(
+        _ command: CommandID, _ name: StaticString, key keyIndex: Int, _ argument: [UInt8]? = nil,
+        of call: borrowing Call, frees: Bool = false
+    ) -> KeyWrite {
         var write = KeyWrite(
             keyIndex: keyIndex, database: call.database, change: frees ? .remove : .store([], .raw, .keep))
-        write.action = .command(command, words)
+        write.action = .command(command, name: name, argument: argument)
         return write
     }
 }
@@ -43,7 +40,10 @@ extension MultiKey {
     ) -> Bool {
         let changes = shard.changes
         switch write.action {
-        case .command(let command, let words): return run(command, words, call, on: &shard, effects: &effects)
+        case .command(let command, let name, let argument):
+            return run(
+                command, name, key: call.arguments[write.keyIndex], argument, call, on: &shard,
+                effects: &effects)
         case .replace(let body):
             shard.noteType(before: write, of: call)
             do throws(CommandError) { try body(call, &shard) } catch { return false }
@@ -59,16 +59,25 @@ extension MultiKey {
     }
 
     private static func run(
-        _ command: CommandID, _ words: [[UInt8]], _ call: borrowing Call, on shard: inout Shard,
-        effects: inout EffectLog
+        _ command: CommandID, _ name: StaticString, key: RawSpan, _ argument: [UInt8]?,
+        _ call: borrowing Call,
+        on shard: inout Shard, effects: inout EffectLog
     ) -> Bool {
-        var bytes: [UInt8] = []
-        var ranges: [ArgumentRange] = []
-        for word in words {
-            ranges.append(ArgumentRange(offset: UInt32(bytes.count), length: UInt32(word.count)))
-            bytes += word
-        }
-        let arguments = Arguments(bytes: bytes.span.raw, ranges: ranges.span)
+        let last = argument ?? []
+        var bytes = ByteBuffer(capacity: name.utf8CodeUnitCount + key.byteCount + last.count)
+        bytes.append(name)
+        bytes.append(key)
+        bytes.append(last.span.raw)
+        let (nameEnd, keyEnd) = (
+            UInt32(name.utf8CodeUnitCount), UInt32(name.utf8CodeUnitCount + key.byteCount)
+        )
+        let ranges: [3 of ArgumentRange] = [
+            ArgumentRange(offset: 0, length: nameEnd),
+            ArgumentRange(offset: nameEnd, length: keyEnd - nameEnd),
+            ArgumentRange(offset: keyEnd, length: UInt32(last.count)),
+        ]
+        let arguments = Arguments(
+            bytes: bytes.bytes, ranges: ranges.span.extracting(first: argument == nil ? 2 : 3))
         let inner = Call(
             command, arguments, hash: shard.hash(arguments[1]), database: call.database, now: call.now,
             flags: call.flags, stringLengthMax: call.stringLengthMax, databaseCount: call.databaseCount)

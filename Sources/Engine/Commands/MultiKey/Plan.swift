@@ -34,7 +34,6 @@ protocol SpanningCommand: Sendable {
     func isBlank(_ piece: Piece) -> Bool
 
     /// With all keys on one shard: writes the reply, and returns the writes that are left to do. By default it runs the phases.
-    /// A command with one source and one destination must leave the destination to its write: a `RelayBatch` calls this with the source alone.
     /// - Parameter effects: is on only if the journal gets the single changes instead of the call.
     static func runOnOneShard(
         _ call: borrowing Call, on shard: inout Shard, reply: inout ReplyWriter, effects: inout EffectLog
@@ -163,6 +162,22 @@ package struct Plan: Sendable {
             return [(0, image)]
         case .spanning(let command):
             return command.images(call, keys: keys, room: replyRoom, on: &shard, effects: &effects)
+        }
+    }
+
+    /// What the shards have read, in the order of the indices. Each shard's images are in that order already.
+    package static func merge(_ read: [[(index: Int, image: KeyImage)]]) -> [KeyImage] {
+        var (images, taken) = ([KeyImage](), [Int](repeating: 0, count: read.count))
+        images.reserveCapacity(read.reduce(0) { $0 + $1.count })
+        while true {
+            var first: (shard: Int, index: Int)?
+            for shard in read.indices where taken[shard] < read[shard].count {
+                let index = read[shard][taken[shard]].index
+                if first.map({ index < $0.index }) ?? true { first = (shard, index) }
+            }
+            guard let shard = first?.shard else { return images }
+            images.append(read[shard][taken[shard]].image)
+            taken[shard] += 1
         }
     }
 

@@ -176,8 +176,8 @@ struct SetMove: SpanningCommand {
         guard isMember == true, !call.key.isEqual(to: call.arguments[2]) else { return .done }
         let member = call.arguments[3].copied()
         return .write([
-            .running([Array("SADD".utf8), call.arguments[2].copied(), member], key: 2, of: call),
-            .running([Array("SREM".utf8), call.key.copied(), member], key: 1, of: call, frees: true),
+            .running(.sadd, "SADD", key: 2, member, of: call),
+            .running(.srem, "SREM", key: 1, member, of: call, frees: true),
         ])
     }
 }

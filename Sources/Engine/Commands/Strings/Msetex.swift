@@ -28,46 +28,6 @@ struct Msetex: SpanningCommand {
         expires = options.expiry != .none && options.expiry != .keep
     }
 
-    /// MSETNX, which in a `RelayBatch` is MSETEX with NX.
-    private init(msetnx call: borrowing Call) {
-        keys = stride(from: 1, to: call.arguments.count, by: 2)
-        (condition, expiry, expires) = (.missing, .clear, false)
-        bytesNeeded = call.arguments.bytes.byteCount + 32 * call.arguments.count
-    }
-
-    /// One visit in a `RelayBatch`: the first side checks, the second checks and stores, and the first stores.
-    static func visit(
-        _ member: inout RelayMember, _ call: borrowing Call, _ keys: Span<KeyUse>, _ visit: inout RelayVisit,
-        on shard: inout Shard, effects: inout EffectLog
-    ) throws(CommandError) -> RelayVisit.Step {
-        let command =
-            call.command == .msetnx ? Msetex(msetnx: call) : try Msetex(call, version: visit.reply.version)
-        let stage = member.stage
-        member.stage = stage == .start ? .crossed : .returned
-        if stage != .returned {
-            if !shard.admits(bytes: command.bytesNeeded) { member.lacksRoom = true }
-            // MSETNX of a key that exists needs no room.
-            guard !member.lacksRoom || call.command == .msetnx else { throw .outOfMemory }
-            for index in keys.indices where keys[index].side == visit.side && command.condition != .always {
-                if (shard.find(keys[index], of: call, .alter) != nil) != (command.condition == .present) {
-                    visit.reply.integer(0)
-                    return .done
-                }
-            }
-            if stage == .start { return .travel }
-            guard !member.lacksRoom else { throw .outOfMemory }
-        }
-        for index in keys.indices where keys[index].side == visit.side {
-            shard.noteType(ofKey: keys[index].index, in: call.database, of: call)
-            try command.store(call, key: keys[index].index, on: &shard)
-            shard.conclude(keys[index], in: call.database, of: call, effects: &effects)
-        }
-        member.isHalfWritten = true
-        guard stage == .returned else { return .leave }
-        visit.reply.integer(1)
-        return .done
-    }
-
     /// Whether the key exists.
     func read(_ call: borrowing Call, key index: Int, on shard: inout Shard, journal: inout Records)
         throws(CommandError) -> Bool

@@ -32,8 +32,10 @@ package struct KeyEventClasses: OptionSet, Sendable {
     package static var fieldChannels: Self { Self(rawValue: 0b1111 << 15) }
     package static var channels: Self { fieldChannels.union([.byKey, .byEvent]) }
 
-    /// Whether commands that write cause some of these events.
-    package var hasWrites: Bool { !isSubset(of: Self.channels.union(.expired).union(.evicted).union(.miss)) }
+    /// The classes of the events that commands cause by writing.
+    package static var ofWrites: Self {
+        Self(rawValue: ~(channels.rawValue | expired.rawValue | evicted.rawValue | miss.rawValue))
+    }
 
     /// From the directive's letters. Empty unless they name a kind of channel.
     package init(letters: String) {
@@ -54,6 +56,7 @@ package struct KeyEvent {
     package let name: StaticString
     package let key: [UInt8]
     package let database: Int
+    package let kind: KeyEventClasses
     /// The hash fields that it concerns, if a channel names them.
     package var fields: [[UInt8]] = []
 }
@@ -107,7 +110,7 @@ extension Shard {
         // As in Redis, a command that brings a value from elsewhere names itself first.
         let isFirst = kind != .generic
         if isFirst { record(replacement, key, database) }
-        if observe(kind, key: key, in: database) { append(name, key, database) }
+        if observe(kind, key: key, in: database) { append(name, kind, key, database) }
         if !isFirst { record(replacement, key, database) }
     }
 
@@ -127,14 +130,16 @@ extension Shard {
     /// Records those of `overwritten` and `type_changed` that are wanted.
     mutating func record(_ replacement: KeyEventClasses, _ key: RawSpan, _ database: Int) {
         let wanted = replacement.intersection(observation.published)
-        if wanted.contains(.overwritten) { append("overwritten", key, database) }
-        if wanted.contains(.typeChanged) { append("type_changed", key, database) }
+        if wanted.contains(.overwritten) { append("overwritten", .overwritten, key, database) }
+        if wanted.contains(.typeChanged) { append("type_changed", .typeChanged, key, database) }
     }
 
-    private mutating func append(_ name: StaticString, _ key: RawSpan, _ database: Int) {
+    private mutating func append(
+        _ name: StaticString, _ kind: KeyEventClasses, _ key: RawSpan, _ database: Int
+    ) {
         // Unsafe: the key is copied within the closure.
         let copy = unsafe key.withUnsafeBytes { unsafe Array($0) }
-        events.append(KeyEvent(name: name, key: copy, database: database))
+        events.append(KeyEvent(name: name, key: copy, database: database, kind: kind))
     }
 }
 
@@ -151,4 +156,18 @@ package enum NotificationChannel: String, CaseIterable, Sendable {
 
     /// Whether a channel or a pattern is meant for notifications.
     package static func begins(_ name: [UInt8]) -> Bool { stems.contains { name.starts(with: $0) } }
+
+    /// Whether a subscription may receive events of the classes `KeyEventClasses.ofWrites`.
+    /// - Parameter literal: the bytes that all channels of a pattern begin with; nil if the name is a channel's.
+    package static func mayReportWrites(to name: [UInt8], beginningWith literal: ArraySlice<UInt8>?) -> Bool {
+        guard begins(name) || literal.map({ start in stems.contains { $0.starts(with: start) } }) == true
+        else {
+            return false
+        }
+        // No event has a colon in its name.
+        return !name.starts(with: "__keyevent@".utf8) || name.contains(UInt8(ascii: "["))
+            || ![":expired", ":evicted", ":keymiss"].contains {
+                name.suffix($0.utf8.count).elementsEqual($0.utf8)
+            }
+    }
 }

@@ -13,8 +13,6 @@
     package struct WitnessedCommand {
         package enum Way {
             case onShard
-            /// One of several visits of a relay. The last one on each shard counts.
-            case visit
             /// It reads other shards' keys too: from a read copy, or from shards that are borrowed.
             case withoutOwner
         }

@@ -24,10 +24,14 @@ struct ReplicaWait {
 
 /// Consecutive writes of one connection whose replies wait for `sync-replicas`. Lives on the connection's core.
 ///
-/// The writes of one turn share a round trip to the replicas. Any other command waits until they are settled, so the
-/// reply buffer holds nothing else from `start` on, and a time-out can turn each of those replies into an error.
+/// The requests of one turn share a round trip to the replicas. Each has one reply in the buffer from `start` on, so a time-out can turn
+/// those of the writes into errors. Any request that might have none or several, or wait for long, comes after they are settled.
 struct HeldWrites {
     let start: Int
+    /// For each request so far, whether it is a write. Nil if some of them have no reply: then only writes join them.
+    var areWrites: [Bool]?
+    /// The request that is being dispatched is a write.
+    var isWriting = true
     /// Its turn is over: later writes wait too.
     var isSealed = false
     var blocksConnection = false
@@ -122,16 +126,26 @@ extension ReplicationState {
     // MARK: sync-replicas
 
     /// Holds a client's replies from byte `replyStart` of its buffer on, until its replicas have the writes.
-    package mutating func holdWrites(of client: ClientID, replyStart: Int) {
-        heldWrites[client] = HeldWrites(start: replyStart)
+    package mutating func holdWrites(of client: ClientID, replyStart: Int, isSilenced: Bool = false) {
+        heldWrites[client] = HeldWrites(start: replyStart, areWrites: isSilenced ? nil : [])
         isInUse = true
     }
 
-    /// Whether a client with held replies has to be blocked before a command with these flags.
-    package mutating func blocksBehindHeldWrites(_ client: ClientID, before flags: CommandFlags) -> Bool {
+    /// The request that a client with held replies is dispatching is a write.
+    package mutating func noteHeldWrite(of client: ClientID) { heldWrites[client]?.isWriting = true }
+
+    /// That request has been dispatched.
+    package mutating func endHeldRequest(of client: ClientID) {
+        guard let isWriting = heldWrites[client]?.isWriting else { return }
+        heldWrites[client]?.areWrites?.append(isWriting)
+        heldWrites[client]?.isWriting = false
+    }
+
+    /// Whether a client with held replies has to be blocked before a request.
+    /// - Parameter isBrief: it has one reply, and waits for nobody.
+    package mutating func blocksBehindHeldWrites(_ client: ClientID, isBrief: Bool, isWrite: Bool) -> Bool {
         guard let held = heldWrites[client] else { return false }
-        // A command that may block would hold back the replies before it for as long as it waits.
-        if !held.isSealed, flags.contains(.write), !flags.contains(.blocking) { return false }
+        if !held.isSealed, isBrief, isWrite || held.areWrites != nil { return false }
         heldWrites[client]?.blocksConnection = true
         return true
     }
@@ -159,7 +173,7 @@ extension ReplicationState {
         if count < wanted, !client.dropsOutput, replies.buffer.count > held.start {
             guard clock >= held.deadline ?? 0 || isReplica else { return heldWrites[id] = held }
             ReplyScan.fail(
-                from: held.start, in: &replies,
+                from: held.start, in: &replies, only: held.areWrites,
                 with:
                     "REPLTIMEOUT The write was applied on the primary, but only \(count) of \(wanted) replicas acknowledged it within sync-replicas-timeout"
             )

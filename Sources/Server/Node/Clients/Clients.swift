@@ -23,8 +23,7 @@ package struct Clients: ~Copyable {
     var postponed: [SocketID] = []
     /// Connections that are blocked until all they asked has been answered.
     var resumeWhenAnswered: [SocketID] = []
-    /// By `Connection.dependencies`.
-    var dependencies = DependencyTable()
+    var heldMessages = HeldMessages()
     /// Empty reply buffers, warm ones last.
     var bufferPool = BufferPool()
     var requestBuffers = RequestBuffers()

@@ -6,7 +6,7 @@ extension Connection {
             case open, authenticated, closingAfterReply, closing, blocked, inFlushList, sending, replyOff
             case replySkipNext, replySkipThis, noEvict, noTouch, monitor, unixSocket, readOnly
             case peerClosed, corePort, receivePaused, throttled, counted, held, stepping, resuming
-            case inWave, inTransaction, hasDependencies, executing
+            case inTransaction, holdsMessages, executing
             case asking, restricted, staleUser, tls, tracking, followsRedirects
             case inReserve, primaryLink, replicaLink, awaitsReplicas, subscribed, hasStreak, mayMigrate
             case scriptClient, memcached, regionLink, awaitsWatch
@@ -70,7 +70,7 @@ extension Connection {
         /// `executePlain` takes the requests of a connection that is authenticated and has none of the others but `restricted`.
         @inline(__always) static var diverting: Flags {
             hindering.union([
-                .hasDependencies, .authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput,
+                .authenticated, .monitor, .noTouch, .primaryLink, .tracking, .dropsOutput,
                 .asking, .importSource,
             ])
         }
@@ -98,8 +98,8 @@ extension Connection {
         package static var resuming: Self { Self(.resuming) }
         /// MULTI was said: what follows is queued.
         static var inTransaction: Self { Self(.inTransaction) }
-        /// It has something in flight that a later request could overtake: see `Dependencies`.
-        static var hasDependencies: Self { Self(.hasDependencies) }
+        /// `Clients.heldMessages` has some of its PUBLISH commands.
+        static var holdsMessages: Self { Self(.holdsMessages) }
         /// The commands of its transaction are being executed: it holds all their keys.
         package static var executing: Self { Self(.executing) }
         /// Applies the primary's stream. Its socket is a `Link`'s, and no limit or refusal holds for it.
@@ -143,8 +143,6 @@ extension Connection {
         package static var marksScriptErrors: Self { Self(.marksScriptErrors) }
         /// Another core may not have begun a watch of it yet: later commands must not read elsewhere before it has.
         static var awaitsWatch: Self { Self(.awaitsWatch) }
-        /// Until it has all its replies, its requests for this core's shard travel in the turn's wave, and run at the start of the next turn.
-        static var inWave: Self { Self(.inWave) }
     }
 }
 

@@ -18,10 +18,8 @@ import Wire
 /// Its flags, its wait and its session change only through the transitions in this file. docs/internals/node.md draws them.
 @usableFromInline package struct Connection: ~Copyable {
     package var socket: SocketID
-    /// Of the socket, to ask the kernel for its addresses.
-    var descriptor: Int32
-    /// While it `hasDependencies`: their number in the core's `DependencyTable`.
-    var dependencies: UInt32 = 0
+    /// What it has in flight, which `CoreState.schedule` keeps.
+    var pipeline = Pipeline()
     /// Unique over the node's life: CLIENT ID.
     package var id: UInt64
     package private(set) var flags: Flags = []
@@ -40,8 +38,8 @@ import Wire
     var queryBuffer = QueryBuffer()
     /// Replies that may be sent.
     package var reply = ReplyWriter(version: .v2)
-    /// While it awaits replies: the chain of its latest write (`WriteOrder`).
-    var chain: UInt32 = 0
+    /// Of the socket, to ask the kernel for its addresses.
+    var descriptor: Int32
     /// Replies that are being sent.
     var inFlight = ByteBuffer()
     /// Large values that belong into `reply` and `inFlight`, and are sent from their shards.
@@ -394,21 +392,10 @@ extension Connection {
 
     mutating func gotAllReplies() {
         assert(order.isEmpty, "replies are awaited")
-        flags.subtract([.awaitsWatch, .inWave])
+        flags.remove(.awaitsWatch)
     }
 
-    @inline(__always) mutating func enterWave() {
-        assert(!order.isEmpty, "the last reply takes a connection out of the wave")
-        flags.insert(.inWave)
-    }
-
-    /// Returns false if it has done so before.
-    mutating func beginDependencies() -> Bool { flags.insert(.hasDependencies).inserted }
-
-    mutating func endDependencies() {
-        assert(has(.hasDependencies), "dependencies end once")
-        flags.remove(.hasDependencies)
-    }
+    mutating func changedHeldMessages(hasAny: Bool) { set(.holdsMessages, hasAny) }
 
     /// What `CorePlacement` has made of its latest request.
     @inline(__always) mutating func followRequests(hasStreak: Bool, isDrawn: Bool) {

@@ -6,9 +6,9 @@ package enum WaitReason: UInt8, CaseIterable {
     case firstAttempt
     /// The keys of its transaction.
     case transactionKeys
-    /// The start of an exclusive step, which runs its script.
+    /// The start of an exclusive step, which runs its script or its pipeline.
     case exclusiveStep
-    /// Whole shards, for its scripts.
+    /// Whole shards, for its scripts or its pipeline.
     case shards
     /// A reply that a feature or a control call writes later.
     case deferredReply

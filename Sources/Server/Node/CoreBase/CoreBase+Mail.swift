@@ -18,11 +18,11 @@ extension CoreBase {
     /// Whoever sees an effect of this turn also sees what this core has asked of others so far (`PostOffice`).
     @inline(__always)
     package mutating func requestFence() {
-        if coreCount > 1, tuning.ordersMultiShardCalls { office.needsFence = true }
+        if coreCount > 1 { office.needsFence = true }
     }
 
     mutating func tell(_ step: Step, _ message: StepMessage) {
-        for part in step.parts where !part.isLast { outbox.post(.step(message, step), to: part.core) }
+        for part in step.parts where !part.hasLeft { outbox.post(.step(message, step), to: part.core) }
     }
 
     /// Whether a message to a core is on its way, from this core or any other.

@@ -1,6 +1,7 @@
 import Bounds
 import Commands
 import Hooks
+import Keyspace
 import Wire
 
 // What follows from a core's place in the node and from its settings: who owns a key, and how steps are ordered.
@@ -21,10 +22,9 @@ extension CoreBase {
         coreCount == 1 ? id : owner(of: Slot.of(key: key))
     }
 
-    /// Whether commands may wait for the end of the turn, to share a step. A region stamps each write in its own.
-    var sharesSteps: Bool {
-        coreCount > 1 && tuning.ordersMultiShardCalls && !isInCluster && !conditions.contains(.region)
-    }
+    /// Whether the writes of a wave may share a `WaveBlock`. A region stamps each write in a step of its own, and in a cluster a block
+    /// would span slots.
+    var mayFormBlocks: Bool { coreCount > 1 && !isInCluster && !conditions.contains(.region) }
 
     /// Whether a step's parts take the time of the fence that brings them. FLUSHALL and SWAPDB look at no deadline.
     func hasFenceTime(_ step: Step) -> Bool {
@@ -34,7 +34,7 @@ extension CoreBase {
 
     /// Not a command of a transaction: that holds the keys already.
     func takesLocks(_ step: Step) -> Bool {
-        tuning.ordersMultiShardCalls && !step.flags.contains(.holdsKeys)
+        !step.flags.contains(.holdsKeys)
             || step.work.heldLocks?.runsScripts == true
     }
 
@@ -48,10 +48,12 @@ extension CoreBase {
     var mayLendShard: Bool { !isStopping && conditions.isDisjoint(with: [.region, .loading]) }
 
     @_lifetime(copy arguments)
-    func call(_ command: StepCommand, _ arguments: Arguments, of step: Step) -> Call {
+    func call(_ command: StepCommand, _ arguments: Arguments, of step: Step, at now: UnixMillis? = nil)
+        -> Call
+    {
         Call(
-            command.id, arguments, hash: .none, database: command.database, now: step.now,
-            lateMillis: step.time.lateMillis, flags: step.flags,
+            command.id, arguments, hash: .none, database: command.database, now: now ?? step.now,
+            lateMillis: step.isTimed ? step.time.lateMillis : 0, flags: step.flags,
             stringLengthMax: tuning.parserLimits.maxBulkLength, databaseCount: tuning.databases,
             maxMemory: tuning.maxMemory)
     }
@@ -62,7 +64,7 @@ extension CoreBase {
     func shardsWorthBorrowing(for queued: borrowing HopBatch.Body, inAnyCase: Bool) -> ShardSet? {
         guard coreCount > 1,
             inAnyCase
-                || Self.borrowingCounts.contains(queued.requests.count) && node.scripting.running.isEmpty
+                || queued.requests.count <= Self.borrowingCountMax && node.scripting.running.isEmpty
         else { return nil }
         var (shards, roundTrips) = (ShardSet(id), 0)
         for place in queued.requests.indices {
@@ -78,23 +80,19 @@ extension CoreBase {
             }
         }
         let least = max(
-            Self.borrowingCounts.lowerBound, shards.count(coreCount: coreCount),
-            queued.requests.count / 16)
+            LoanCredit.price(ofShards: shards.count(coreCount: coreCount)), queued.requests.count / 16)
         return inAnyCase || roundTrips >= least ? shards : nil
     }
 
     /// Borrowed shards serve nobody else, so a longer transaction locks only its keys.
-    private static var borrowingCounts: ClosedRange<Int> {
-        Bound.varied(16, atLeast: 1)...Bound.varied(16_384, atLeast: 16)
-    }
+    private static var borrowingCountMax: Int { Bound.varied(16_384, atLeast: 16) }
 }
 
 extension CommandID {
-    /// It computes little, so that many can run while other clients wait. GET and MGET do not count, since a borrowed shard pins no value.
+    /// It computes little, so that many can run while other clients wait.
     var isBrief: Bool {
         switch self {
         case .copy, .rename, .lmove, .rpoplpush, .set, .mset, .msetnx, .del: true
-        case .get, .mget: false
         default: CommandTable.profile(of: self).flags.contains(.fast)
         }
     }

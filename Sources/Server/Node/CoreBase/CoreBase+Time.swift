@@ -88,7 +88,8 @@ extension CoreBase {
         let earliest = step.parts.reduce(UnixMillis(rawValue: 0)) { max($0, $1.looked) }
         noteSituation(
             "a step gets its time in a wave from before the clock was set back", if: now > clock.present)
-        let isLate = latestTime > earliest && !step.isDoneInFirstPhase
+        let hasRead = step.work.command?.readsAtOnce == true
+        let isLate = latestTime > earliest && !step.isDoneInFirstPhase && !hasRead
         fixTime(of: step, at: isLate && mayCatchUp(step) ? latestTime : earliest)
     }
 
@@ -109,7 +110,6 @@ extension CoreBase {
         step.isTimed = true
         let asked = exchange(&step.time, with: clock.time(at: time))
         switch step.work {
-        case .relay(let relay): relay.batch.setTime(step.now, lateMillis: step.time.lateMillis)
         case .hold(let hold): hold.time = step.time
         case .planned(let command, let planning) where step.time != asked:
             // The plan has turned relative times into deadlines.

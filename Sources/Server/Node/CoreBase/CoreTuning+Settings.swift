@@ -71,7 +71,6 @@ extension CoreTuning {
         admitsToProtectedConfigs = settings.protectedConfigs
         outputLimits = settings.outputBufferLimits
         hasStrictOrder = settings.hasStrictPipelineOrder
-        ordersMultiShardCalls = settings.ordersMultiShardCalls
         log = AOFSettings(settings)
         replication = settings.replication
         access = settings.access

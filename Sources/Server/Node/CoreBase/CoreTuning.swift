@@ -75,11 +75,6 @@ package struct CoreTuning: Sendable {
     package var region = RegionSettings()
     package var traffic = TrafficSettings()
     var keyEvents: KeyEventClasses = []
-    /// False only in debug builds, for the test that shows what the ordering is for.
-    var ordersMultiShardCalls = true
-    /// False only in the test that shows what `Dependencies` are for.
-    var followsDependencies = true
-
     /// Whether replies are measured while they are built.
     var limitsClients: Bool { clientBytesMax > 0 || outputLimits.normal.hardBytes > 0 }
 

@@ -10,7 +10,7 @@ extension Core where Ring: ~Copyable {
         state.prepareMail()
         if !state.own.blocks.served.isEmpty {
             // Whoever learns of the writes from another core must have their invalidations by then.
-            if state.own.shard.observation.tracking.hasClients { wakePeers() }
+            if state.own.shard.observation.tracking.hasClients { sendMail() }
             state.countDownBlocks()
         }
         if state.base.active.contains(.replication) {
@@ -24,7 +24,7 @@ extension Core where Ring: ~Copyable {
         state.base.slice.timer.enter(.replies)
         if state.own.feedsAOF { state.clients.followAOF(state.base) }
         // No client may see an effect of this turn before its fence.
-        if state.base.office.needsFence { wakePeers() }
+        if state.base.office.needsFence { sendMail() }
         let hasSamples = !state.sampler.samples.isEmpty
         if hasSamples { state.sampler.advance(state.clients.connections) }
         for index in state.clients.flushList.indices { flush(state.clients.flushList[index]) }
@@ -36,7 +36,7 @@ extension Core where Ring: ~Copyable {
         closeAsked()
         if !state.links.queued.isEmpty { flushLinks() }
         performSnapshotSteps()
-        wakePeers()
+        sendMail()
     }
 
     private mutating func flush(_ index: ConnectionIndex) {
@@ -108,7 +108,7 @@ extension Core where Ring: ~Copyable {
     }
 
     /// Publishes the turn's mail, and wakes the cores that sleep over theirs.
-    private mutating func wakePeers() {
+    private mutating func sendMail() {
         guard state.base.coreCount > 1 else { return }
         if !state.monitors.isEmpty { state.mailMonitorLines() }
         if state.own.journaling.mustWakeAOF || state.own.feedsAOF { wakeAOFWriter() }

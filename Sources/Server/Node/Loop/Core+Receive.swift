@@ -50,10 +50,14 @@ extension Core where Ring: ~Copyable {
         state.sampler.receivesLeft &-= 1
         if state.sampler.receivesLeft == 0 || !state.sampler.samples.isEmpty { sample(event) }
         if state.clients.connections[index].flags.contains(.memcached) {
+            if !state.clients.connections[index].mustBuffer {
+                state.clients.connections[index].pipeline.credit.age()
+            }
             return receiveMemcached(event)
         } else if state.clients.connections[index].mustBuffer {
             bufferInput(event)
         } else {
+            state.clients.connections[index].pipeline.credit.age()
             parse(event, from: 0)
         }
         if !state.clients.connections[index].queryBuffer.isEmpty { receiveLargeArguments(event.socket) }

@@ -12,7 +12,8 @@ extension ShardOwner {
     /// Decides, on arrival, whether this core's part of a step goes into a block.
     func joinBlock(of step: Step, _ part: Part) {
         let holder = step.parent ?? step
-        if holder.isWrite, holder.dependence != .alone { part.audience = journaling.audience }
+        guard holder.isWrite, holder.dependence != .alone else { return }
+        (part.audience, part.isTracked) = (journaling.audience, shard.observation.tracking.hasClients)
     }
 
     /// Until `endCollecting`, effects are collected apart from the core's batch, if the part has joined a block.
@@ -89,9 +90,7 @@ extension ShardOwner {
         let reclaimed = shard.expire(at: time, atMost: count)
         for (database, key, field) in takeRemovals() where !addToBlock((database, key, field), base) {
             let holder = locks.holder(of: Locks.Key(hash: shard.hash(key.span.raw).rawValue))
-            if let holder, holder.work.relay != nil {
-                holder.part(of: base.id).expired.append((database, key, field))
-            } else if let holder, !holder.part(of: base.id).audience.isEmpty {
+            if let holder, !holder.part(of: base.id).audience.isEmpty {
                 journaling.spare.remove(key, field: field, in: database, at: base.now)
                 moveSpare(to: holder, base)
             } else {
@@ -101,10 +100,4 @@ extension ShardOwner {
         return reclaimed
     }
 
-    /// A `RelayBatch` is back or over, so the journal has all that it has written here, and what has expired since may follow.
-    mutating func recordExpired(of part: Part, _ base: borrowing CoreBase) {
-        for one in exchange(&part.expired, with: []) where effects.isOn {
-            effects.remove(one.key, field: one.field, in: one.database, at: base.now)
-        }
-    }
 }

@@ -135,11 +135,6 @@ extension ShardOwner {
             : "OOM command not allowed when key group '\(name)' uses more than its 'max'."
     }
 
-    mutating func resultWindow(after result: RelayWork.Result, of batch: borrowing RelayBatch) -> Int {
-        resultWindow(
-            after: batch.command(at: result.member), batch.arguments(at: result.member), in: result.database)
-    }
-
     /// On the owner, after it has stored a result: how many such results may be on their way.
     mutating func resultWindow(after command: CommandID, _ arguments: Arguments, in database: DatabaseIndex)
         -> Int
@@ -176,7 +171,7 @@ extension ShardOwner {
 
     /// Whether a write can be divided among shards without a round of agreement. That needs certainty that no shard will refuse its share.
     func mayDivideWrite(of byteCount: Int, storesValues: Bool, _ base: borrowing CoreBase) -> Bool {
-        base.sharesSteps && byteCount <= Self.waveBytesMax
+        base.mayFormBlocks && byteCount <= Self.waveBytesMax
             && (!storesValues || base.node.multiWrites.haveRoom && byteCount <= shard.entryBytesSure)
     }
 }

@@ -4,6 +4,8 @@ import Hooks
 import Wire
 
 // Which keys a request needs, and setting it aside while a step has locked one of them.
+//
+// A write also needs a key that stands for its connection. So one that waits is not overtaken here by the connection's next.
 extension ShardOwner {
     /// An empty list of keys. It is missing here until it is given back, so its users may nest.
     mutating func borrowKeys() -> [Locks.Key] { exchange(&spareKeys, with: []) }
@@ -29,6 +31,9 @@ extension ShardOwner {
         var list = borrowKeys()
         defer { giveBack(&list) }
         let hasKeys = listLockKeys(of: body.group(at: index), in: body, WatchList(), to: &list, base)
+        if let client = request.asker.client, request.mayWrite {
+            list.append(LockKey(writesOf: client, on: origin))
+        }
         guard locks.mustQueue(hasKeys ? list : nil) else { return false }
         setAside(at: index, &body, of: origin, hasKeys ? list : nil, &base)
         return true
@@ -76,7 +81,7 @@ extension ShardOwner {
     }
 
     /// Has a request wait for its keys.
-    mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?, _ base: inout CoreBase) {
+    private mutating func setAside(_ single: HopBatch, _ keys: [Locks.Key]?, _ base: inout CoreBase) {
         single.mark = base.expiryPins.mark
         queue(single, for: keys)
         base.statistics.counters.requestsDelayedByCalls += 1
@@ -103,23 +108,6 @@ extension ShardOwner {
         return true
     }
 
-    /// Appends the keys of a transaction's commands, in order, and then those that it watches.
-    func listKeys(of transaction: Transaction, in keys: inout [LockKey], _ base: borrowing CoreBase) {
-        listKeys(of: transaction.commands.body, in: &keys, base)
-        for watch in transaction.watched.watches {
-            keys += watch.keys.lazy.map { LockKey(hash: $0.hash.rawValue) }
-        }
-    }
-
-    private func listKeys(
-        of queued: borrowing HopBatch.Body, in keys: inout [LockKey], _ base: borrowing CoreBase
-    ) {
-        for place in queued.requests.indices {
-            let request = queued.requests[place]
-            _ = listKeys(of: queued.call(of: request, at: base.now, base.tuning), in: &keys, base)
-        }
-    }
-
     func mustWait(_ transaction: Transaction, _ base: borrowing CoreBase) -> Bool {
         guard !locks.isIdle else { return false }
         var keys: [Locks.Key] = []
@@ -128,16 +116,14 @@ extension ShardOwner {
             || locks.areLocked(keys)
     }
 
-    /// Appends the keys of a command. False if it uses others too, or has more.
-    func listKeys(
-        of call: borrowing Call, atMost countMax: Int = .max, in keys: inout [LockKey],
+    /// Appends the keys of a command. False if it uses others too.
+    private func listKeys(
+        of call: borrowing Call, in keys: inout [LockKey],
         _ base: borrowing CoreBase
     ) -> Bool {
         let profile = base.commands.profile(of: call.command)
         let indices = call.command.keyIndices(in: call.arguments, profile)
-        if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
-            || indices.count > countMax
-        {
+        if profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments) {
             return false
         }
         for index in indices {
@@ -163,14 +149,14 @@ extension ShardOwner {
     func listLockKeys(of part: Part, _ step: Step, in list: inout [Locks.Key], _ base: borrowing CoreBase)
         -> Bool
     {
+        if step.isWrite, step.parts.count == 1, step.client.socket != .none {
+            list.append(LockKey(writesOf: step.client.socket, on: step.origin))
+        }
         if let batch = part.commands {
             let watched = step.work.transaction?.watched ?? WatchList()
             return listLockKeys(of: batch.body.requests.indices, in: batch.body, watched, to: &list, base)
         }
         guard let indices = part.keyIndices else { return false }
-        step.work.relay?.batch.forEachKey(on: part === step.parts[0] ? 0 : 1) {
-            list.append(.init(hash: $0.rawValue))
-        }
         let request = step.request
         for index in indices { list.append(.init(hash: shard.hash(request.arguments[index]).rawValue)) }
         return true

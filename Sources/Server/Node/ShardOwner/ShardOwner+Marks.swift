@@ -1,5 +1,6 @@
 import Commands
 import Hooks
+import Journal
 
 // Which requests of a batch join its `WaveBlock`. The reply to such a request waits until the block is in the journal.
 //
@@ -137,7 +138,7 @@ extension ShardOwner {
         }
         var log = EffectLog.blockPart()
         log.remove(removal.key, field: removal.field, in: removal.database, at: base.now)
-        return block.add(log)
+        return block.add(log, from: sourceOfRecords([], base))
     }
 
     /// Gives the batch a block if it has none.
@@ -166,8 +167,29 @@ extension ShardOwner {
     mutating func endCollecting(for block: WaveBlock, _ base: borrowing CoreBase) {
         guard journaling.isCollecting else { return }
         swapCollector(base)
-        if journaling.spare.count > 0 { block.add(journaling.spare) }
+        if journaling.spare.count > 0 {
+            if ordersRecords { blocks.endRecords(in: journaling.spare) }
+            let pieces = blocks.takePieces()
+            block.add(journaling.spare, from: sourceOfRecords(pieces, base))
+        }
         journaling.spare.removeAll()
+    }
+
+    /// A replica's subscribers hear of the writes in the order of their records.
+    @inline(__always) private var ordersRecords: Bool { journaling.audience.contains(.replicas) }
+
+    /// Before a request of a batch, or a command of a transaction's share.
+    @inline(__always)
+    mutating func beginRecords(of request: UInt16) {
+        guard ordersRecords else { return }
+        if blocks.batch.isCollecting { blocks.endRecords(in: effects) }
+        blocks.request = request
+    }
+
+    func sourceOfRecords(_ pieces: [JournalBlock.Piece], _ base: borrowing CoreBase)
+        -> JournalBlock.Source?
+    {
+        ordersRecords ? JournalBlock.Source(core: base.id.index, pieces: pieces) : nil
     }
 
     // MARK: Scripts and blocked clients

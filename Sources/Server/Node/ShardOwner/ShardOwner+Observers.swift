@@ -24,18 +24,4 @@ extension ShardOwner {
 
     @inline(__always)
     mutating func endAttribution() { shard.observation.author = nil }
-
-    /// A fence does not order keyspace events and invalidations, which the earlier writes have yet to cause. And a large message is
-    /// not kept for the replicas meanwhile.
-    func mayOvertakeReplies(_ call: borrowing Call) -> Bool {
-        !writesCausePushes && call.arguments.bytes.byteCount <= Bound.varied(8 << 10, atLeast: 16)
-    }
-
-    var writesCausePushes: Bool { shard.eventClasses.rawValue != 0 || shard.observation.tracking.hasClients }
-
-    /// Whether a step may go on without this core's mail. Invalidations, keyspace events and a region's stamps have to leave ahead of it,
-    /// and read copies are revoked only when the mail is prepared.
-    func isUnobserved(_ base: borrowing CoreBase) -> Bool {
-        shard.eventClasses.rawValue == 0 && shard.observation.copied.count == 0 && base.mayLendShard
-    }
 }

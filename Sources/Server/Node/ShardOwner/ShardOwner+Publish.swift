@@ -11,7 +11,7 @@ extension ShardOwner {
     @inline(__always)
     var expectsJournal: Bool { effects.isOn || journaling.startsExpected > 0 }
 
-    /// Whether the writes of a pipeline form `WaveBlock`s, which keep their records and their invalidations in order.
+    /// Whether the writes of a pipeline, and those across cores, form `WaveBlock`s, which keep their records and their invalidations in order.
     @inline(__always)
     var writesFormBlocks: Bool { expectsJournal || shard.observation.tracking.hasClients }
 

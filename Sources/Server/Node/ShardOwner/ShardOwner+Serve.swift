@@ -58,7 +58,7 @@ extension ShardOwner {
     mutating func keepPins(in body: inout HopBatch.Body, _ base: borrowing CoreBase) {
         guard let pins = shard.pins.take(), !pins.isEmpty else { return }
         let start = body.replyStart(Int(body.answeredCount))
-        body.pin(pins.map { PinnedValue($0, from: base.id, since: start) })
+        body.pin(pins.map { PinnedValue($0, from: lender ?? base.id, since: start) })
     }
 
     @inline(__always)
@@ -114,7 +114,7 @@ extension ShardOwner {
 
     mutating func endPins(of values: some Sequence<PinnedValue>, _ base: inout CoreBase) {
         for value in values {
-            if value.owner == base.id {
+            if value.owner == lender ?? base.id {
                 shard.endPin(value.pin)
             } else {
                 base.tell(value.owner) { $0.own.shard.endPin(value.pin) }

@@ -1,4 +1,6 @@
+import Hooks
 import Keyspace
+import Synchronization
 
 // The queues of the clients that are blocked on this shard's keys.
 extension ShardOwner {
@@ -14,6 +16,22 @@ extension ShardOwner {
         }
         waiterQueues.queued[waiter.number] = waiter
         shard.awaited.insert(waiter.number, keys: keys, endsWithKey: waiter.wait.endsWithKey)
+        if keys.contains(where: \.isDue) || locks.hasSteps { noteDebtToWaiters(base) }
+        waiter.noteQueued()
+    }
+
+    /// Before this core leaves a written key to its waiters for later.
+    func noteDebtToWaiters(_ base: borrowing CoreBase) {
+        base.panel.owesWaiters.store(true, ordering: .sequentiallyConsistent)
+    }
+
+    /// Once a turn, before its mail leaves. Whoever holds a lock may reply before this core sees what it has written.
+    func publishDebtToWaiters(_ base: borrowing CoreBase) {
+        let owes =
+            !waiterQueues.deferred.isEmpty || waiterQueues.retryCount > 0 || shard.awaited.hasWritten
+            || locks.hasSteps
+        guard owes != base.panel.owesWaiters.load(ordering: .relaxed) else { return }
+        base.panel.owesWaiters.store(owes, ordering: .sequentiallyConsistent)
     }
 
     mutating func dequeue(_ waiter: Waiter) {
@@ -45,21 +63,28 @@ extension ShardOwner {
         return step === holder || step.part(of: base.id).state != .holding
     }
 
-    /// Whether the reply may depend on another core's key. A transaction or script can fill several keys at one instant: a pop must then
-    /// take the first of them, and a read of streams all.
+    /// Whether the reply may depend on another core's key. Ask before the claim, which would keep that core from serving the waiter.
+    ///
+    /// A pop takes the first key that has something. An earlier key is empty if its core has run all that anybody can know of, and owes its
+    /// waiters nothing: otherwise it would have served this one. A read of streams returns all that a transaction has filled at one instant.
     func needsAllKeys(_ waiter: Waiter, wokenBy key: Int, after holder: Step?, _ base: borrowing CoreBase)
         -> Bool
     {
         if waiter.wait.needsAllKeys { return true }
-        let parts = holder?.work.relay == nil ? holder?.parts ?? [] : []
-        guard waiterQueues.followsShare || !parts.isEmpty else { return false }
-        let request = waiter.request
-        for other in waiter.wait.keys where other < key || waiter.wait.kind == .stream {
-            let core = base.owner(of: request.arguments[other])
-            if core != base.id, waiterQueues.followsShare || parts.contains(where: { $0.core == core }) {
-                return true
+        let isQueued = waiter.isQueuedEverywhere
+        let unsure = waiter.cores.filter { core in
+            guard core != base.id else { return false }
+            guard waiter.wait.kind != .stream else {
+                return waiterQueues.followsShare || holder?.parts.contains { $0.core == core } == true
             }
+            return !isQueued || base.node.mail.inboxes[core.index].fencedCount > 0
+                || base.node.cores[core.index].owesWaiters.load(ordering: .sequentiallyConsistent)
         }
-        return false
+        let request = waiter.request
+        return !unsure.isEmpty
+            && waiter.wait.keys.contains {
+                ($0 < key || waiter.wait.kind == .stream)
+                    && unsure.contains(base.owner(of: request.arguments[$0]))
+            }
     }
 }

@@ -1,5 +1,6 @@
 import Commands
 import Compression
+import Hooks
 import KeyGroups
 import Keyspace
 import MemoryBudget
@@ -8,6 +9,8 @@ import MemoryBudget
 /// Lives on one core.
 package struct ShardOwner: ~Copyable {
     package var shard: Shard
+    /// Set while `shard` is one that this core has borrowed: whose it is.
+    var lender: CoreID?
     /// This core's writes that are not in the journal yet.
     package var effects = EffectLog.batch(isOn: false)
     var journaling = JournalingState()

@@ -63,21 +63,17 @@ import Testing
     }
 
     @Test func howAProtectedReadIsRouted() {
-        let table: [(Connection.Flags, single: Bool, shares: Bool, fills: Bool, ProtectedRead)] = [
-            ([], true, false, true, .marked),
-            ([], true, false, false, .plain),
-            ([], false, false, false, .keyByKey),
-            ([], true, true, true, .afterReplies),
-            (.inWave, true, false, true, .marked),
-            (.executing, true, true, true, .plain),
-            (.replyOff, true, false, true, .plain),
-            (.shared, true, false, true, .plain),
-            ([.shared, .takesMissReports], true, false, true, .marked),
+        let table: [(Connection.Flags, single: Bool, fills: Bool, ProtectedRead)] = [
+            ([], true, true, .marked),
+            ([], true, false, .plain),
+            ([], false, false, .keyByKey),
+            (.executing, true, true, .plain),
+            (.replyOff, true, true, .plain),
+            (.shared, true, true, .plain),
+            ([.shared, .takesMissReports], true, true, .marked),
         ]
         for row in table {
-            let way = ProtectedRead.choose(
-                row.0, isSingle: row.single, sharesKeys: { row.shares }, mayHaveToFill: { row.fills })
-            #expect(way == row.4, "\(row)")
+            #expect(ProtectedRead.choose(row.0, isSingle: row.single) { row.fills } == row.3, "\(row)")
         }
     }
 }

@@ -59,7 +59,7 @@ import Wire
                 "MSET a 1 b 2",
                 cores == 1 ? "select 0, MSET a 1 b 2" : "select 0, multi, MSET b 2, MSET a 1, exec"
             ),
-            ("RENAME a b", cores == 1 ? "RENAME a b" : "multi, SET b 1, DEL a, exec"),
+            ("RENAME a b", cores == 1 ? "RENAME a b" : "RENAME a b"),
             ("DEL a b", cores == 1 ? "DEL a b" : "DEL b"),
             ("DEL a b, FLUSHALL wrong, MULTI, GET a, GET b, EXEC", ""),
             ("MULTI, INCR a, GET b, EXEC", "INCR a"),

@@ -46,7 +46,7 @@ import Testing
         ("MULTI, INCR a, INCR d, EXEC", "*2 :2 :1", ", multi, INCR a, INCR d, exec"),
         ("EVAL return(redis.call('INCR',KEYS[1])) 1 a", ":2", ", INCR a"),
         ("KEYS a", "*1 $1 a", ""),
-        ("COPY a c", ":1", ", SET c 1"),
+        ("COPY a c", ":1", ", COPY a c"),
         ("FLUSHALL", "+OK", ", FLUSHALL"),
     ])
     func whatUsesAMarkedKeyFollowsItsBlock(commands: String, reply: String, records: String) {
@@ -92,10 +92,11 @@ import Testing
         ask(worker, waiting)
         ask(client(), "SUNIONSTORE c a")
         ask(writer, "GET b, RPUSH a x")
-        ask(writer, "RPUSH d y")
+        let other = client()
+        ask(other, "GET b, RPUSH d y")
         _ = finish()
         node.harness.wait(millis: 10)
-        #expect(replies(writer) == "$-1 :1 :1" && replies(worker) != "")
+        #expect(replies(writer) == "$-1 :1" && replies(other) == "$-1 :1" && replies(worker) != "")
     }
 
     @Test func aBlockedClientComesFirstWhileAnotherBlockWaitsForALock() {

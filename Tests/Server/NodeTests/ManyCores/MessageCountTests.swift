@@ -15,18 +15,6 @@ import Testing
         try NodeHarness(seed: seed, cores: cores, bufferSize: 4096, cutsStreams: false)
     }
 
-    /// A simulated turn is atomic, so no seed shows one core overtaking another's notifications. The messages that prevent it do show.
-    @Test(arguments: ["RENAME"], ["CONFIG SET notify-keyspace-events Kg", "CLIENT TRACKING ON"])
-    func observedShardsTakeNoShortCut(command: String, observe: String) throws {
-        let harness = try node(3)
-        let (peer, keys) = (harness.connect(core: 0), [harness.tag(of: 1), harness.tag(of: 2)])
-        let counts = ["PING", observe].map { first in
-            _ = harness.ask(peer, first.split(separator: " ").map { String($0) }, ["SET", keys[0], "1"])
-            return messages(harness) { _ = harness.ask(peer, [command] + keys) }
-        }
-        #expect(counts[1] > counts[0])
-    }
-
     @Test(arguments: ManyCores.sizes) func watchAsksOnlyTheOwner(cores: Int) throws {
         let harness = try node(cores)
         let (peer, key) = (harness.connect(core: 0), harness.tag(of: cores - 1))

@@ -6,10 +6,8 @@ import Testing
 
 /// Pipelines of all kinds of requests on few keys, as a multiplexing client sends them.
 @Suite struct MixedPipelineTests {
-    private func node(_ seed: UInt64, cores: Int, followsDependencies: Bool = true) throws -> NodeHarness {
-        let node = try NodeHarness(seed: seed, cores: cores, bufferSize: 1024, cutsStreams: seed % 2 == 0) {
-            $0.followsDependencies = followsDependencies
-        }
+    private func node(_ seed: UInt64, cores: Int) throws -> NodeHarness {
+        let node = try NodeHarness(seed: seed, cores: cores, bufferSize: 1024, cutsStreams: seed % 2 == 0)
         node.enableScripts()
         return node
     }
@@ -31,9 +29,9 @@ import Testing
     // MARK: One client's own order
 
     /// The first reply that differs from a node of one core. Another client keeps locking the keys without changing them.
-    private func difference(seed: UInt64, cores: Int, followsDependencies: Bool = true) throws -> String? {
+    private func difference(seed: UInt64, cores: Int) throws -> String? {
         let (node, model) = (
-            try node(seed, cores: cores, followsDependencies: followsDependencies), try node(1, cores: 1)
+            try node(seed, cores: cores), try node(1, cores: 1)
         )
         let (client, reference) = (
             SimulatedClient(node.connect(core: 0)), SimulatedClient(model.connect(core: 0))
@@ -93,8 +91,8 @@ import Testing
     // MARK: What other clients see
 
     /// One client counts up three keys together, and publishes each number. Returns what the others have seen and must not.
-    private func anomalies(seed: UInt64, cores: Int, followsDependencies: Bool = true) throws -> [String] {
-        let node = try node(seed, cores: cores, followsDependencies: followsDependencies)
+    private func anomalies(seed: UInt64, cores: Int) throws -> [String] {
+        let node = try node(seed, cores: cores)
         let keys = (0..<3).map { node.tag(of: $0 % cores) + "k\($0)" }
         let single = node.tag(of: cores - 1) + "single"
         func client() -> SimulatedClient {
@@ -194,8 +192,4 @@ import Testing
         #expect(crossed.map { "\($0) and \($1)" }.prefix(3) == [])
     }
 
-    @Test func bothChecksFailWithoutTheWaits() throws {
-        #expect(try difference(seed: 1, cores: 3, followsDependencies: false) != nil)
-        #expect(try (1...4).contains { try anomalies(seed: $0, cores: 3, followsDependencies: false) != [] })
-    }
 }

@@ -57,15 +57,14 @@ import Testing
         }
     }
 
-    /// Only a write that needs locks waits for the replies before it.
-    @Test(arguments: RequestKinds.flowing.filter { !RequestKinds.locking.contains($0) })
+    @Test(arguments: RequestKinds.flowing)
     func withAJournal(first: String) throws {
         let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false) {
             $0.hasStrictOrder = true
         }
         node.beginStep { $0.own.setJournalsForReplicas(true, &$0.base) }
         let client = warmClient(of: node)
-        for second in RequestKinds.flowing where !RequestKinds.locking.contains(second) {
+        for second in RequestKinds.flowing {
             #expect(growth([first, second], client, node) < Self.allowance, "\(first) | \(second)")
         }
     }
@@ -76,11 +75,12 @@ import Testing
         #expect(growth(["DBSIZE", other], warmClient(of: node), node) < Self.allowance)
     }
 
-    /// An exception that flows does not stay in the list.
     @Test(arguments: RequestKinds.waiting.keys.sorted())
-    func theExceptionsWait(kind: String) throws {
+    func whatHasToWaitStallsOnce(kind: String) throws {
         let node = try NodeHarness(seed: 1, cores: 2, bufferSize: 1 << 16, cutsStreams: false)
-        #expect(growth([kind, "MSET a n b n"], warmClient(of: node), node) >= Self.allowance)
+        let stallsEachTime = ["BLPOP", "CLIENT"].contains(where: kind.hasPrefix)
+        let grows = growth([kind, "MSET a n b n"], warmClient(of: node), node) >= Self.allowance
+        #expect(grows == stallsEachTime)
     }
 
     @Test func inClusterMode() throws {

@@ -262,8 +262,8 @@ final class NodeHarness {
             if cores[index].state.own.shard.pinnedBytes > 0 {
                 sentences.append("core \(index) has pinned values")
             }
-            if !cores[index].state.clients.dependencies.isEmpty {
-                sentences.append("core \(index) has dependencies")
+            if !cores[index].state.clients.heldMessages.isEmpty {
+                sentences.append("core \(index) holds messages")
             }
             if !cores[index].state.ordering.waves.isEmpty { sentences.append("core \(index) has a wave") }
             if cores[index].state.control.questions.count + cores[index].state.control.clients.count > 0 {

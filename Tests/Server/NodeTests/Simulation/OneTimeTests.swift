@@ -209,20 +209,23 @@ struct OneTimeTests {
         #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":1000\r\n", ":1000\r\n"])
     }
 
-    /// A wave asks no shard twice. Its TTLs count from its fence, also on a shard that runs its share later.
+    /// A transaction with TTLs of more than a minute is a wave, whose TTLs count from its fence. Both keys get one deadline either way.
     @Test(
         arguments: [
-            "MULTI, SET A 1 PX 2000, SET B 1 PX 2000, EXEC",
-            "MULTI, MSET A 1 B 1, PEXPIRE A 2000, PEXPIRE B 2000, EXEC",
+            ("MULTI, SET A 1 PX 2000, SET B 1 NX EX 2, EXEC", 2000),
+            ("MULTI, MSET A 1 B 1, PEXPIRE A 2000, EXPIRE B 2, EXEC", 2000),
+            ("MULTI, SETEX A 60 1, PSETEX B 60000 1, EXEC", 60_000),
+            ("MULTI, SET A 1 EX 61, SET B 1 EX 61, EXEC", 59_500),
         ], 0..<3)
-    func theTTLsOfAWaveCountFromItsFence(call: String, origin: Int) throws {
+    func aShortTTLOfATransactionDoesNotRunWhileItWaits(sent: (call: String, left: Int), origin: Int) throws {
+        let call = sent.call
         let node = try Stage(seed: 5, cores: 3)
         let (harness, stalled) = (node.harness, origin == 1 ? 0 : 1)
         node.send(call, as: .alone, from: node.clients[origin])
         for _ in 0..<50 { harness.step(except: stalled) }
         harness.world.advance(byMillis: 1500)
         harness.settle()
-        #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":500\r\n", ":500\r\n"])
+        #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":\(sent.left)\r\n", ":\(sent.left)\r\n"])
     }
 
     @Test func streamIDsOfOneTransactionHaveOneTime() throws {

@@ -112,7 +112,6 @@ import Wire
     }
 
     @Test func theScheduleFindsReorderingWhereNothingPreventsIt() throws {
-        #expect(try staleReads(.waitingForEach, .set) { $0.ordersMultiShardCalls = false } > 0)
         #expect(try staleReads(.pipelined, .set) { _ in } > 0)
     }
 }

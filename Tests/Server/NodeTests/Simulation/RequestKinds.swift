@@ -11,9 +11,6 @@ enum RequestKinds {
         "EVAL return(redis.call('incr',KEYS[1])) 1 a", "MULTI; SET a n; MSET a n b n; EXEC",
     ]
 
-    /// Those of them that are steps.
-    static let locking = ["RENAME a b", "LMOVE l m LEFT RIGHT", "SINTERCARD 2 s t", "MSETNX a n b n c n"]
-
     /// They make the connection wait, for the reason given.
     static let waiting = [
         "BLPOP l m 0.01": "whether it blocks decides whether the next request may run",

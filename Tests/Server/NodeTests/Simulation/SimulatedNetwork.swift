@@ -42,6 +42,8 @@ final class SimulatedNetwork {
     var random: SimulatedRandom
     /// Bytes take up to so long.
     var delayMillisMax = 0
+    /// Nodes that start from now on receive all that has been sent at once.
+    var receivesWhole = false
     /// Called after every step, to check invariants.
     var afterStep: () -> Void = {}
     private(set) var millis = 0
@@ -84,7 +86,7 @@ final class SimulatedNetwork {
         for (name, value) in hosts[index].directives { store.assume(name, value) }
         let node = try NodeHarness(
             seed: random.next(), cores: hosts[index].cores, corePorts: store.flag("core-ports"),
-            bufferSize: 8192,
+            bufferSize: receivesWhole ? 1 << 16 : 8192, cutsStreams: !receivesWhole,
             disk: hosts[index].disk, store: store)
         node.world.advance(byMillis: millis)
         if store.flag("appendonly") { node.startLog() } else { node.start() }

@@ -150,13 +150,13 @@ final class History {
         if operation.ranAt == .max { turnOfLastStart = scheduler.turns }
         operation.ranAt = min(operation.ranAt, nextEvent())
         request.ranAt = min(request.ranAt, operation.ranAt)
+        if request.mayBlock { request.lastTriedAt = nextEvent() }
         let all = operation.template.isForWholeShards ? Array(space.keys.indices) : keys
         let used = all.filter { command.way == .withoutOwner || space.keys[$0].core == core }
         judgeTime(of: command, operation, request, on: used)
         operation.time = (command.now, command.lateMillis)
-        if command.way == .visit { operation.visitedKeys.formUnion(used) }
         for key in used {
-            if command.way == .visit || request.mayBlock {
+            if request.mayBlock {
                 accesses[key].removeAll { $0.request === request }
             }
             // A key that had expired by the request's time may be removed while the request holds it.

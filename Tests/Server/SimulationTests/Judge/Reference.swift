@@ -107,6 +107,10 @@ final class Reference {
     private var doneRemovals: Set<ObjectIdentifier> = []
     /// The reads of tracking clients that no change has followed yet.
     private var trackedReads: [Place: [Request]] = [:]
+    /// By client: its tracked reads that a change has followed.
+    private var staleReads: [Int: [(read: Request, write: Request, key: Int)]] = [:]
+    /// `pipeline-order strict`.
+    var isStrict = false
 
     /// Call it when all requests are replayed.
     func chainWrites(of client: Client) {
@@ -146,6 +150,7 @@ final class Reference {
             return try noteChanges(by: request, among: [place])
         }
         guard let client = request.client else { return }
+        if client.version == .v3 { try requireInvalidations(before: request, client) }
         if let (watch, key) = request.watch,
             changedBySentAt[Place(key: key, database: client.database)] ?? 0 > watch.answeredAt,
             watch.replies.last?.errorCode == nil
@@ -223,19 +228,11 @@ final class Reference {
         var (words, expected) = (operation.words, reply)
         if request.mayBlock, reply == .null { return }
         if request.mayBlock, case .bulk(let served)? = reply?.elements?.first {
+            try requireNothing(before: served, for: operation, of: request, client, at: time.now)
             for place in operation.keyPlaces { words[place] = served }
         }
         if operation.template.command == .spop, case .bulk(let member)? = reply {
             (words, expected) = ([Array("SREM".utf8), words[1], member], .integer(1))
-        }
-        // A relay whose source is missing ends there. It has no place in its destination's history, and must not expire that key here.
-        if !operation.visitedKeys.isEmpty, !request.mayBlock,
-            reply == .integer(0) || reply == .null || reply?.errorCode != nil
-        {
-            for (key, place) in zip(operation.keys, operation.keyPlaces)
-            where !operation.visitedKeys.contains(key) && operation.writes(key) {
-                words[place] = Array("unvisited".utf8)
-            }
         }
         // Reads commute, so none may remove what an earlier one has found.
         shard.keepsExpired = !operation.template.writes
@@ -248,6 +245,58 @@ final class Reference {
         else {
             throw Finding(
                 .reply, "\(request): \(operation.template.words[0]) should have answered \(found.summary)")
+        }
+    }
+
+    /// A pop takes the first key that has something, however long it has waited. It does not mind a key of another type then.
+    private func requireNothing(
+        before served: [UInt8], for operation: Operation, of request: Request, _ client: Client,
+        at time: UnixMillis
+    ) throws(Finding) {
+        shard.keepsExpired = true
+        defer { shard.keepsExpired = false }
+        func type(_ name: [UInt8]) -> Reply {
+            shard.run([Array("TYPE".utf8), name], in: client.database, at: time)
+        }
+        for name in operation.keys.map({ space.keys[$0].name }).prefix(while: { $0 != served })
+        where type(name) == type(served) {
+            throw Finding(.reply, "\(request) has passed over \(name.summary)")
+        }
+    }
+
+    /// A tracking client learns of a write only after the invalidations of that write, and of those before it in a strict pipeline. Only
+    /// its unanswered requests may hold one back: a script, a transaction, or a command on the changed key.
+    private func requireInvalidations(before read: Request, _ client: Client) throws(Finding) {
+        guard case .command = read.form, !read.writes, read.answeredAt < .max,
+            read.operations[0].template.isChecked
+        else { return }
+        for key in read.operations[0].keys {
+            guard let version = versions[Place(key: key, database: client.database)]?.last, !version.isExpiry,
+                let shown = version.request, let writer = shown.client
+            else { continue }
+            for stale in staleReads[client.number] ?? []
+            where stale.write === shown
+                || isStrict && stale.write.client === writer && stale.write.sentAt < shown.sentAt
+            {
+                let isHeld = client.requests.contains { request in
+                    guard request.sentAt < read.answeredAt, request.answeredAt > stale.write.ranAt else {
+                        return false
+                    }
+                    guard case .command = request.form else { return true }
+                    return request.operations.contains {
+                        $0.keys.contains(stale.key) || $0.template.isForWholeShards
+                    }
+                }
+                let isTold = client.invalidations(of: space.keys[stale.key].name).contains {
+                    $0 > stale.read.sentAt && $0 < read.answeredAt
+                }
+                guard isTold || isHeld || stale.read.answeredAt > read.answeredAt else {
+                    throw Finding(
+                        .message,
+                        "\(read) shows \(shown) while \(stale.read) is cached, which \(stale.write) has changed"
+                    )
+                }
+            }
         }
     }
 
@@ -273,8 +322,10 @@ final class Reference {
             if !isExpiry { changedBySentAt[place] = max(changedBySentAt[place] ?? 0, request.sentAt) }
             for read in trackedReads.removeValue(forKey: place) ?? []
             where !request.operations.contains(where: { $0.template.isForWholeShards }) {
-                let told =
-                    [[], space.keys[place.key].name].compactMap { read.client?.invalidatedAt[$0] }.max() ?? 0
+                let told = read.client?.invalidations(of: space.keys[place.key].name).max() ?? 0
+                if !isExpiry, let reader = read.client {
+                    staleReads[reader.number, default: []].append((read, request, place.key))
+                }
                 guard told > read.sentAt else {
                     throw Finding(.message, "\(read) was tracked, and \(request) has changed the key")
                 }

@@ -14,7 +14,8 @@ extension CoreState {
         check(own.locks.isIdle, "locks")
         check(base.expiryPins.isEmpty, "a hold on its time")
         check(base.node.mail.inboxes[base.id.index].fencedCount == 0, "a count of fenced work that is not 0")
-        check(clients.dependencies.isEmpty, "dependencies")
+        check(clients.heldMessages.isEmpty, "messages for replicas")
+
         check(ordering.waves.isEmpty, "a wave")
         check(own.shard.pinnedBytes == 0, "pinned values")
         check(lending.isHome && !lending.isHolding, "a shard on loan")

@@ -18,9 +18,9 @@ struct SerialOrder {
 
         var keysUsed: [ObjectIdentifier: [Int]] = [:]
         for (key, all) in history.accesses.enumerated() {
-            let accesses = all.filter {
-                numbers[ObjectIdentifier($0.request)] != nil && $0.request.depends(on: key, history.space)
-            }
+            let judged = all.filter { numbers[ObjectIdentifier($0.request)] != nil }
+            let accesses = judged.filter { $0.request.depends(on: key, history.space) }
+            followPops(passingOver: key, among: judged, history.space)
             followConflicts(accesses, reason: "on \(history.space.keys[key].name.summary)")
             var (known, later) = (Int.max, [History.Access]())
             for access in accesses.reversed() {
@@ -62,6 +62,25 @@ struct SerialOrder {
                 require(read.request, before: access.request, reason)
             }
             (write, reads) = (access.request, keepsCopies ? reads.filter(\.isFromCopy) : [])
+        }
+    }
+
+    /// A pop that a later key has served has found this one empty at some time since its last look, which may be long ago.
+    private mutating func followPops(
+        passingOver key: Int, among accesses: [History.Access], _ space: KeySpace
+    ) {
+        for (place, access) in accesses.enumerated() where access.request.passesOver(key, space) {
+            let (pop, reason) = (access.request, "on \(space.keys[key].name.summary)")
+            func changes(_ other: History.Access) -> Bool {
+                other.writes && other.request.depends(on: key, space)
+            }
+            require(accesses[..<place].last(where: changes)?.request, before: pop, reason)
+            guard
+                let next = accesses[(place + 1)...].first(where: {
+                    changes($0) && !$0.request.mayBlock && $0.request.ranAt > pop.lastTriedAt
+                })
+            else { continue }
+            require(pop, before: next.request, reason)
         }
     }
 
@@ -117,10 +136,16 @@ struct SerialOrder {
 }
 
 extension Request {
-    /// A client that was blocked is served by one key, without a look at the others (docs/limits.md). One that timed out has done nothing.
+    /// A client that was blocked changes only the key that has served it. One that timed out has done nothing.
     fileprivate func depends(on key: Int, _ space: KeySpace) -> Bool {
         guard mayBlock, replies.last?.errorCode == nil else { return true }
         guard let reply = replies.last, reply != .null else { return false }
-        return reply.elements.map { $0.first == .bulk(space.keys[key].name) } ?? true
+        guard case .bulk(let served)? = reply.elements?.first else { return true }
+        return space.keys[key].name == served
+    }
+
+    fileprivate func passesOver(_ key: Int, _ space: KeySpace) -> Bool {
+        guard mayBlock, case .bulk(let served)? = replies.last?.elements?.first else { return false }
+        return operations[0].keys.prefix { space.keys[$0].name != served }.contains(key)
     }
 }

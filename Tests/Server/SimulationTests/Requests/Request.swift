@@ -14,8 +14,6 @@ final class Operation {
     /// The time at which it ran last; nil if it has not.
     var time: (now: UnixMillis, lateMillis: Int32)?
 
-    /// The keys on the shards that it has visited, if it has travelled in a relay.
-    var visitedKeys: Set<Int> = []
     /// The event at which a shard first ran it.
     var ranAt = Int.max
 
@@ -59,6 +57,8 @@ final class Request: CustomStringConvertible {
 
     /// Events are counted: when it was sent, began to run, and was answered.
     var (sentAt, ranAt, answeredAt) = (0, Int.max, Int.max)
+    /// When a shard has last run it, if it may block.
+    var lastTriedAt = 0
     /// From this event on a client knows that it has run.
     var knownAt = Int.max
     /// It comes before all requests that are sent after this event.

@@ -16,8 +16,8 @@ final class Client {
     private(set) var requests: [Request] = []
     /// It sends its next pipeline then, and reads nothing before the other time.
     var (sendsAt, readsAt) = (Instant.past, Instant.past)
-    /// By key: when an invalidation of it arrived last. The empty name stands for all keys.
-    var invalidatedAt: [[UInt8]: Int] = [:]
+    /// By key: when invalidations of it have arrived. The empty name stands for all keys.
+    var invalidatedAt: [[UInt8]: [Int]] = [:]
 
     private var awaited: [Request] = []
     /// Bytes that it has sent, those that the node had at the last look, and where each awaited request ends among them.
@@ -29,6 +29,10 @@ final class Client {
     var isIdle: Bool { awaited.isEmpty || peer.isReset }
     var awaitedCount: Int { awaited.count }
     var oldestAwaited: Request? { awaited.first }
+
+    func invalidations(of key: [UInt8]) -> [Int] {
+        invalidatedAt[key, default: []] + invalidatedAt[[], default: []]
+    }
 
     func send(_ request: Request) {
         requests.append(request)

@@ -31,6 +31,8 @@ struct WaiterQueues {
     var deferred: Set<KeyHash> = []
     /// A share of a transaction has written keys whose waiters are not served yet. It may have filled their keys on other cores too.
     var followsShare = false
+    /// The steps that run waiters' commands for this shard's keys.
+    var retryCount = 0
     /// When all waiters are tried again, for keys that expired or were evicted or loaded.
     var nextSweep = Instant(nanoseconds: 0)
 

@@ -75,6 +75,8 @@ package final class Waiter: Sendable {
     /// `Wait.isPreparing` as of its last attempt.
     let isPreparing: Atomic<Bool>
     private let state = Atomic(State.waiting)
+    /// How many of `cores` have queued it. Negative once a claim has been released, since a core may have passed it over meanwhile.
+    private let queuedCount = Atomic(0)
 
     init(
         _ attempt: Attempt, _ blocked: Blocked, socket: SocketID, descriptor: Int32, database: DatabaseIndex,
@@ -104,6 +106,11 @@ package final class Waiter: Sendable {
             .count * 180
     }
 
+    func noteQueued() { queuedCount.add(1, ordering: .sequentiallyConsistent) }
+
+    /// Whether each of its cores offers it every element that its keys there get.
+    var isQueuedEverywhere: Bool { queuedCount.load(ordering: .sequentiallyConsistent) == cores.count }
+
     var isWrite: Bool { CommandTable.profile(of: command).flags.contains(.write) }
 
     /// Whether the caller may run the command now. It must then call `release` or send the reply.
@@ -116,7 +123,8 @@ package final class Waiter: Sendable {
 
     /// The command would still block.
     func release() -> Release {
-        switch change({ $0 == .ending ? .over : .waiting }) {
+        queuedCount.store(.min, ordering: .sequentiallyConsistent)
+        return switch change({ $0 == .ending ? .over : .waiting }) {
         case .ending: .ended
         case .missed: .wasMissed
         default: .waits

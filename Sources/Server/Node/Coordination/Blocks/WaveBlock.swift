@@ -51,7 +51,9 @@ final class WaveBlock: Sendable {
 
     func address(to audience: Journal.Audience) { state.withLock { $0.audience.formUnion(audience) } }
 
-    func add(_ block: borrowing JournalBlock) { block.move(to: records) }
+    func add(_ block: borrowing JournalBlock, from source: JournalBlock.Source?) {
+        block.move(to: records, from: source)
+    }
 
     /// Appends it if it has awaited nothing else. Returns the blocks to count down then, and who has received it.
     func countDown(into journal: Journal) -> (followers: [WaveBlock], audience: Journal.Audience)? {
@@ -71,7 +73,7 @@ final class WaveBlock: Sendable {
 
     /// False if it is in the journal already.
     @discardableResult
-    func add(_ log: borrowing EffectLog) -> Bool {
-        records.add(log.writer.buffer.bytes, count: log.commandCount, databases: log.databases)
+    func add(_ log: borrowing EffectLog, from source: JournalBlock.Source?) -> Bool {
+        records.add(log.writer.buffer.bytes, count: log.commandCount, databases: log.databases, from: source)
     }
 }

@@ -18,6 +18,8 @@ struct HopRequest: Sendable {
     var asker: Asker
     var command: CommandID
     var database: DatabaseIndex
+    /// Its place among the requests of its block, on all cores.
+    var number: UInt16 = 0
     var version: RESPVersion
     var flags: CallFlags
     /// A redirect names the port of the transport that the cluster bus does not use.

@@ -19,13 +19,6 @@ struct BorrowedShards {
     /// The bytes by which shards have shrunk here, of which their owners have not told the other cores.
     var freedBytes: Int { loans.reduce(0) { $0 - min(0, $1?.grownBytes ?? 0) } }
 
-    /// Whether all of these shards, which include this core's own, are here.
-    func has(_ shards: ShardSet, coreCount: Int) -> Bool {
-        var found = 1
-        for index in loans.indices where loans[index] != nil && shards.contains(CoreID(index)) { found += 1 }
-        return found == shards.count(coreCount: coreCount)
-    }
-
     /// An owner has answered, with its shard or without.
     mutating func add(_ loan: ShardLoan?, from core: CoreID) {
         guard let loan else {
@@ -48,9 +41,12 @@ struct BorrowedShards {
     /// Keeps them beyond this turn. False if an owner needs its shard: then all have to be given back.
     func keep() -> Bool { loans.allSatisfy { $0?.keep() ?? true } }
 
-    mutating func giveBack() {
-        for index in loans.indices { loans[index].take()?.giveBack() }
+    /// Returns whether an owner has been waiting for its shard.
+    mutating func giveBack() -> Bool {
+        var wasAwaited = false
+        for index in loans.indices where loans[index].take()?.giveBack() == true { wasAwaited = true }
         count = 0
+        return wasAwaited
     }
 }
 

@@ -3,7 +3,11 @@ import Hooks
 import Keyspace
 import Reactor
 
-/// The exclusive step: one core locks the shards that its clients' scripts need, and runs those scripts one after the other.
+/// The exclusive step: one core locks the shards that its clients need, borrows them, and runs their requests one after the other.
+///
+/// **The problem.** A script, and a pipeline whose requests have to wait for each other, would take a round trip for each key on another core.
+/// **The rule.** While the step is open, this core is a node of one core for the shards that it holds. Any of its clients with nothing in flight
+/// runs there at once.
 ///
 /// A script that provably uses only its declared keys needs their shards and this core's; any other needs all. While clients keep
 /// waiting, each step also takes the shards of the one before, so that a busy core runs many scripts in a step.
@@ -30,11 +34,12 @@ struct ExclusiveState {
     typealias Waiting = (client: SocketID, since: Instant)
 
     var stage = Stage.idle
-    /// The client of `waiting` that is being served, and when the last of its requests had come.
+    /// The client of `waiting` that is being served.
     var served: Waiting?
-    var servedInputAt = Instant.past
-    /// The places of the connections that have received bytes since the step began.
-    var lateSenders: Set<Int> = []
+    /// The client for whose input the step has last caught up with the present.
+    private var caughtUp: SocketID?
+    /// For the connections that have received bytes since the step began: how many of the earlier ones have yet to run.
+    private var earlyBytes: [ConnectionIndex: Int] = [:]
     /// The start of the turn that has begun the step.
     var beganAt = Instant.past
     /// The clients that wait for a step, oldest first, from `firstWaiting` on. Bound: each connection once.
@@ -54,7 +59,7 @@ struct ExclusiveState {
     private var backOff = 0
     private var stepsToSkip = 0
 
-    /// The connection whose SORT or EXEC runs in the step. Nothing else starts until it has ended.
+    /// The connection whose command or EXEC runs in the step. Nothing else starts until it has ended.
     var activeClient: ConnectionIndex?
     /// All shards of the step have been here since it began, so its commands run on them directly.
     var activeClientHasShards = false
@@ -79,7 +84,6 @@ struct ExclusiveState {
     /// A script of the step has ended. Others may start for so many cycles from the end of the turn's first.
     mutating func noteScript(openFor cycles: UInt64) {
         wasReused = isKept
-        if let (client, since) = served { served = (client, max(since, servedInputAt)) }
         guard stage == .locked(until: nil) else { return }
         let (until, isEndless) = Cycles.now().addingReportingOverflow(cycles)
         stage = .locked(until: isEndless ? .max : until)
@@ -105,10 +109,37 @@ struct ExclusiveState {
         (stepsToSkip, isKept, wasReused, isServing) = (backOff, false, false, false)
     }
 
-    @inline(never)
-    mutating func noteInput(of index: ConnectionIndex, at instant: Instant) {
-        if instant > beganAt { lateSenders.insert(index.offset) }
+    mutating func begin(at instant: Instant) {
+        (stage, beganAt, caughtUp) = (.locking, instant, nil)
+        earlyBytes.removeAll()
     }
+
+    // MARK: Which requests had come before the step began
+
+    /// - Parameter buffered: the bytes that the connection had before.
+    @inline(never)
+    mutating func noteInput(of index: ConnectionIndex, behind buffered: Int, at instant: Instant) {
+        if instant > beganAt, earlyBytes[index] == nil { earlyBytes[index] = buffered }
+    }
+
+    /// A request of so many bytes is dispatched; or, with a negative count, has to be dispatched again.
+    mutating func noteRequest(of index: ConnectionIndex, bytes: Int) {
+        if !earlyBytes.isEmpty { earlyBytes[index]? -= bytes }
+    }
+
+    /// Nothing waits behind the step, so it is as if it began now.
+    mutating func noteCaughtUp(with client: SocketID) {
+        caughtUp = client
+        if !earlyBytes.isEmpty { earlyBytes[client.index] = nil }
+    }
+
+    /// For the request that is being dispatched.
+    func cameBefore(_ client: SocketID) -> Bool {
+        (caughtUp == client || served.map { $0.client == client && $0.since <= beganAt } == true)
+            && (earlyBytes.isEmpty || earlyBytes[client.index] ?? 0 >= 0)
+    }
+
+    // MARK: The clients that wait
 
     mutating func enqueue(_ client: SocketID, since: Instant) { waiting.append((client, since)) }
 

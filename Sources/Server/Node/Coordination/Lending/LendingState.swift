@@ -3,7 +3,7 @@ import Hooks
 import Keyspace
 import Reactor
 
-/// One core's part in lending shards, as an owner and as the core that runs a script on several shards.
+/// One core's part in lending shards, as an owner and as the core that runs a script or a pipeline on several shards.
 ///
 ///     runner, holding the shards' locks              their owners
 ///       │ ── ask ────────────────────────────────────▶│  ends its turn, moves its shard into a `ShardLoan`
@@ -36,8 +36,15 @@ struct LendingState {
     /// In its place where cores share a thread, as in a simulation.
     private static var patienceLooks: Int { Bound.varied(16, atLeast: 1) }
 
+    /// As long as new requests start in a loan. One that a slow command has prolonged is no reason for a longer rest.
+    private static var restNanosMax: UInt64 { Bound.varied(1_000_000, atLeast: 1) }
+
     var borrower = Borrower.idle
     var loans = BorrowedShards()
+    /// Since when the owners have done without their shards, or since when that has mattered to them.
+    var askedAt = Instant.past
+    /// No pipeline begins a loan before this time, so that the owners of the last one get as much for their own work.
+    private(set) var restsUntil = Instant.past
     /// How many messages this core had sent when it took them.
     var messagesAtTake: UInt64 = 0
     /// The current script holds other cores' locks, and its reads are not tracked, which their owners would have to see.
@@ -71,6 +78,13 @@ struct LendingState {
         let owners = held.members(coreCount: coreCount).filter { $0 != core && !loans.declined.contains($0) }
         borrower = owners.isEmpty ? .answered : .asking(owners.count)
         return owners
+    }
+
+    /// Gives the borrowed shards back.
+    mutating func endLoans(at now: Instant) {
+        borrower = .idle
+        guard loans.giveBack() else { return }
+        restsUntil = now.advanced(byNanoseconds: min(now.nanoseconds(since: askedAt), Self.restNanosMax))
     }
 
     /// Waits for the shard, if it is away. Only a core that may not block returns without it.

@@ -1,6 +1,7 @@
 import Bounds
 import Hooks
 import Keyspace
+import PubSub
 import Synchronization
 
 /// Carries a shard from its owner to the core that runs an exclusive step, and back. Shared by those two; the owner reuses it.
@@ -23,6 +24,8 @@ final class ShardLoan: @unchecked Sendable {
 
     /// At home, an empty shard that stands in for the owner's while that is away.
     var shard: Shard
+    /// The owner's subscribers, who cannot change while it waits, and whether its cluster bus has room. So PUBLISH needs no answer from it.
+    var audience: (subscriptions: Subscriptions, takesMessages: Bool)?
     /// A `Place`, and `recalledBit`.
     private let state = Atomic(Place.home.rawValue)
     private let returned = Semaphore()
@@ -68,6 +71,7 @@ final class ShardLoan: @unchecked Sendable {
             return false
         }
         swap(&own, &shard)
+        audience = nil
         return true
     }
 
@@ -89,7 +93,7 @@ final class ShardLoan: @unchecked Sendable {
     func moveEvents(to own: inout Shard) -> Bool {
         guard !shard.events.isEmpty else { return false }
         own.events += shard.events
-        shard.events = []
+        shard.events.removeAll(keepingCapacity: shard.events.count <= 2)
         return true
     }
 
@@ -101,9 +105,11 @@ final class ShardLoan: @unchecked Sendable {
         return isDone || found == Place.kept.rawValue
     }
 
-    func giveBack() {
+    /// Returns whether the owner has been waiting for it.
+    func giveBack() -> Bool {
         let old = state.exchange(Place.home.rawValue, ordering: .acquiringAndReleasing)
         if old & Self.recalledBit != 0 { returned.signal() }
+        return old & Self.recalledBit != 0
     }
 
     private func move(from old: Place, to new: Place) -> Bool {

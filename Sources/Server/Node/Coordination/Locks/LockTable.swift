@@ -1,9 +1,18 @@
 import Bounds
 import Hooks
+import Reactor
 
 /// A key of a shard: its hash stands for it, whatever its database (COPY touches two). Keys with one hash share a lock, which is safe.
 struct LockKey: Hashable, Sendable {
     var hash: UInt64
+}
+
+extension LockKey {
+    /// Stands for the writes of one connection.
+    init(writesOf client: SocketID, on core: CoreID) {
+        let mixed = (UInt64(core.index) << 32 | UInt64(client.slot) &+ 1) &* 0x9E37_79B9_7F4A_7C15
+        hash = mixed ^ mixed >> 32
+    }
 }
 
 /// Decides in which order the steps and the ordinary requests of one core may touch the keys of its

@@ -15,11 +15,11 @@ import Wire
 ///
 /// Bound: the requests that the connections of this core may have outstanding.
 struct Outbox: ~Copyable {
-    /// Where requests gather: the batch for a core, the `ownLane`, or a `stepLane`.
+    /// Where requests gather: the batch for a core, the `ownLane`, or a `stepLane`. A client's request gets one only for a permit.
     struct Lane: Equatable {
         fileprivate let index: Int
 
-        init(_ core: CoreID) { index = core.index }
+        fileprivate init(_ core: CoreID) { index = core.index }
         fileprivate init(index: Int) { self.index = index }
     }
 
@@ -45,12 +45,14 @@ struct Outbox: ~Copyable {
 
     let id: CoreID
     /// This core's own part of its wave. It takes its place among other cores' fenced mail, so the turn needs a fence.
-    let ownLane: Lane
+    private let ownLane: Lane
     /// By lane. The step lanes are added when they are first used.
     private var open = UniqueArray<Tray>()
     /// The cores whose step lanes are in use.
     private(set) var stepCores: [CoreID] = []
     var writeOrder = WriteOrder()
+    /// The `HopRequest.number` of the next request. It begins anew with each block.
+    private var nextNumber: UInt16 = 0
     var spare = SpareEnvelopes()
     /// Batches that came back, to be filled again.
     private var pool = UniqueArray<HopBatch>()
@@ -87,6 +89,25 @@ struct Outbox: ~Copyable {
         @inline(__always) _modify { yield &open[lane.index].body }
     }
 
+    /// The lane that takes a request, or its share, for a core.
+    @inline(__always)
+    func lane(to core: CoreID, _ permit: Pipeline.Permit) -> Lane {
+        core == id && permit.isFenced ? ownLane : Lane(core)
+    }
+
+    /// The lane for the next question of a scan, behind which its connection sends nothing else.
+    func lane(to core: CoreID, continuing scan: Asker) -> Lane {
+        guard case .scanning = scan else { preconditionFailure("any other request needs a permit") }
+        return Lane(core)
+    }
+
+    /// Numbers a request whose batches are open.
+    @inline(__always)
+    mutating func takeNumber() -> UInt16 {
+        defer { nextNumber &+= 1 }
+        return nextNumber
+    }
+
     /// The lane for a core's share of the `DividedWork` that is being made. It has one batch, whatever its size.
     mutating func stepLane(of core: CoreID) -> Lane {
         let lane = Lane(index: ownLane.index + 1 + core.index)
@@ -117,6 +138,7 @@ struct Outbox: ~Copyable {
         var request = request
         request.isOutside = offered != nil && adopts(call, in: lane)
         if !request.isOutside { openBatch(in: lane, timeOfHolders: call.timeOfHolders) }
+        request.number = takeNumber()
         open[lane.index].body.requests.append(request, call.arguments)
     }
 
@@ -149,16 +171,18 @@ struct Outbox: ~Copyable {
     /// Adds a transaction whose commands all belong to the core of a lane.
     mutating func request(exec: HopRequest, of transaction: Transaction, in lane: Lane) {
         openBatch(in: lane, timeOfHolders: nil)
+        var exec = exec
+        exec.number = takeNumber()
         open[lane.index].body.append(
             exec: exec, 0..<transaction.count, of: transaction.commands.body, transaction.watched)
     }
 
     /// Adds a WATCH for the core of its keys.
-    mutating func request(_ watch: Watch, ticket: UInt32, isBehind: Bool) {
-        openBatch(in: Lane(watch.core), timeOfHolders: nil)
-        open[watch.core.index].body.requests.append(
+    mutating func request(_ watch: Watch, ticket: UInt32, isBehind: Bool, in lane: Lane) {
+        openBatch(in: lane, timeOfHolders: nil)
+        open[lane.index].body.requests.append(
             HopRequest(.watch, of: .watching(watch.client, ticket: ticket), version: .v2))
-        open[watch.core.index].body.attach(.watch(watch, isBehind: isBehind))
+        open[lane.index].body.attach(.watch(watch, isBehind: isBehind))
     }
 
     /// Adds a script that needs only the shard of a lane.
@@ -228,6 +252,7 @@ struct Outbox: ~Copyable {
             for core in cores { open[core == id ? ownLane.index : core.index].batch?.block = block }
         }
         forEachWaveLane { $0.queueBatch(of: $1) }
+        nextNumber = 0
     }
 
     /// Visits the lanes that have an open batch for another core, and the `ownLane` if it has one.
@@ -377,6 +402,7 @@ struct Outbox: ~Copyable {
             office.post(&mail, to: id)
         }
         office.completeFence(&spare)
+        nextNumber = 0
         posted.removeAll()
         while let core = recipients.popLast() {
             open[core.index].isRecipient = false

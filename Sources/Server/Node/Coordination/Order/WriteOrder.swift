@@ -11,7 +11,7 @@ struct WriteOrder {
     /// The number of the chain that takes the next write. Wraps around.
     private(set) var chain: UInt32 = 1
     /// The latest chain whose requests have left without a block.
-    private(set) var withoutBlock: UInt32 = 0
+    private var withoutBlock: UInt32 = 0
     var needsBlock = false
     /// What a block must follow to be behind a chain, as long as it is not in the journal.
     private var ends: [(chain: UInt32, block: WaveBlock)] = []

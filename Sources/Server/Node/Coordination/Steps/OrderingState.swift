@@ -20,8 +20,6 @@ package struct OrderingState: ~Copyable {
     package var reloadStep: Step?
 
     var waves = WaveTable()
-    /// The commands that have been dispatched and not launched yet.
-    var relay = OpenRelay()
 
     /// The latest small steps that this core began, in a ring. It keeps them until the other cores have let go, so that it is the
     /// one to free them: the allocator is much faster when a thread frees its own memory.

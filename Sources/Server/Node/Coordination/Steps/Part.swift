@@ -53,18 +53,29 @@ package final class Part: @unchecked Sendable {
     var audience = Journal.Audience()
     /// Whether `writes` stores a value; and the error if a memory limit has left no room for it.
     var hasResult: Bool { writes.contains { if case .store = $0.change { true } else { false } } }
+    var hasRemovals: Bool { writes.contains(where: \.frees) }
+
     var refusal: String?
     /// How many results like the one that it has stored a connection may have on their way.
     var resultWindow = Int.max
-    /// Of a `RelayBatch`: its keys and hash fields that active expiry has removed, and that the journal has not got yet.
-    var expired: [(database: DatabaseIndex, key: [UInt8], field: [UInt8]?)] = []
-    /// Its `RelayBatch` does not come back: it has released its keys without being told.
-    var isLast = false
+    /// Its shard has tracking clients.
+    var isTracked = false
+    /// It releases its keys after the phase that it has been sent, and is told nothing more.
+    var hasLeft = false
 
     init(core: CoreID, keyIndices: [Int]? = nil, commands: HopBatch? = nil) {
         self.core = core
         self.keyIndices = keyIndices
         self.commands = commands
+    }
+
+    /// Whether the part of a planned command has nothing to do in a phase.
+    func isIdle(in phase: Phase) -> Bool {
+        switch phase {
+        case .store: !hasResult
+        case .apply: writes.isEmpty || stores != nil && !hasRemovals
+        case .first, .read, .undo: false
+        }
     }
 
     /// The part's replies count against an account.

@@ -11,9 +11,6 @@ enum StepMessage {
     case run(Phase)
     case answer(Outcome)
     case release
-    /// Between the two sides of a `RelayBatch`: the sender holds its keys; and it is the receiver's turn.
-    case ready
-    case visit
 }
 
 /// Work on several shards that everybody sees as one instant. It locks its keys on all of them in one order, runs phases, and releases them.
@@ -28,10 +25,11 @@ enum StepMessage {
 ///       ▼ reply
 ///       │ ── release ───────────────────────────▶│  unless the last phase has released the keys
 ///
-/// While the journal has a consumer, the shards keep their keys until the origin has appended the step's block.
+/// While the journal has a consumer, the shards keep their keys until the origin has appended the step's block. A planned command reads in
+/// its first phase, and a part hears only of the later phases in which it has something to do.
 ///
 /// **A step has one time.** Like a wave, a step on several shards has the time of its fence, and until its release their keys do not
-/// expire. So times never decrease along a key's queue. If it has had to wait and nothing waits behind it, it catches up with the
+/// expire. So times never decrease along a key's queue. If it has had to wait, has not read yet and nothing waits behind it, it catches up with the
 /// present when all parts have their keys. The TTLs that it sets count from then in any case (`RequestTime`).
 package final class Step: @unchecked Sendable {
     /// A client, the place of the reply among its others, and its dialect.
@@ -57,11 +55,14 @@ package final class Step: @unchecked Sendable {
     var isTimed: Bool
     /// The shards judge whether there is memory for what it stores, which may be far more than its request.
     var needsMemory = false
+
     /// What to call once the originals are gone of the values that it has renamed within key groups. Bound: one for each command.
     var groupMoveEndings: [@Sendable () -> Void] = []
     /// What it has written, on its way to the journal, and who receives that. The audience is known when all parts have their keys.
     let block = JournalBlock()
     var audience = Journal.Audience()
+    /// A shard has tracking clients. Known when all parts have their keys.
+    var isTracked = false
     /// The step that holds the keys already, and whose block takes the effects. Set before the first phase.
     var parent: Step?
     /// Set by the first part that does what cannot be taken back, or that refuses.
@@ -80,11 +81,7 @@ package final class Step: @unchecked Sendable {
         (self.isWrite, self.origin, self.client, time) = (isWrite, origin, client, RequestTime(now: now))
         dependence = work.dependence(partCount: parts.count)
         isRefusable = !flags.contains(.replays) && work.isRefusable
-        // The sides of a relay start by themselves, and only the last one answers.
-        stage =
-            if case .relay = work { .running(.apply, awaited: 1, .done) } else {
-                .running(.first, awaited: parts.count, .done)
-            }
+        stage = .running(.first, awaited: parts.count, .done)
         isTimed = if case .task = work { true } else { !flags.isDisjoint(with: [.holdsKeys, .replays]) }
         var first = SIMD16<UInt16>(repeating: .max)
         for index in 0..<min(parts.count, first.scalarCount) { first[index] = parts[index].core.rawValue }
@@ -95,6 +92,8 @@ package final class Step: @unchecked Sendable {
 
     var resultWindow: Int { parts.reduce(.max) { min($0, $1.resultWindow) } }
     var hasBlock: Bool { !audience.isEmpty }
+    /// No part releases its keys before the records and invalidations of all parts are on their way.
+    var releasesTogether: Bool { hasBlock || isTracked }
     var isDoneInFirstPhase: Bool { dependence == .alone || dependence == .independent }
     /// It will read after its first phase, so nothing may expire in between.
     var stopsExpiry: Bool { !isTimed && !isDoneInFirstPhase }

@@ -7,10 +7,8 @@ import Scripting
 
 /// What a step does with its keys.
 enum Work {
-    /// Data flows between the keys, by way of the origin: SINTERSTORE, SORT.
+    /// Data flows between the keys, by way of the origin: LMOVE, RENAME, SINTERSTORE.
     case planned(StepCommand, Planning)
-    /// Such commands with keys on two shards, which travel from one to the other: LMOVE, RENAME.
-    case relay(RelayWork)
     /// Each shard runs its share of a command or transaction.
     case divided(DividedWork)
     /// A replica's form of that: each shard takes its shares out of the primary's frames.
@@ -20,7 +18,6 @@ enum Work {
     /// Closures of Node: a snapshot point, MIGRATE. With `keepsKeys` the step goes on until the origin lets go.
     case task(AnyObject, keepsKeys: Bool)
 
-    var relay: RelayWork? { if case .relay(let relay) = self { relay } else { nil } }
     var heldLocks: HeldLocks? { if case .hold(let hold) = self { hold } else { nil } }
 
     var command: StepCommand? {
@@ -46,7 +43,7 @@ enum Work {
         case .applying: return independent
         case .planned: return .planned
         case .hold, .task(_, keepsKeys: true): return .held
-        case .relay, .task: break
+        case .task: break
         }
         return .together
     }
@@ -54,7 +51,7 @@ enum Work {
     /// A client has asked for it, who can be given BUSY instead.
     var isRefusable: Bool {
         switch self {
-        case .relay, .divided: true
+        case .divided: true
         case .planned(_, let planning): planning.retried == nil
         case .hold(let hold):
             hold.transaction.map { !$0.isReplayed && !$0.changesNode } ?? (hold.script != nil)
@@ -77,6 +74,10 @@ struct StepCommand {
     init(_ call: borrowing Call, _ profile: CommandProfile) {
         (id, route, database) = (call.command, profile.route, call.database)
     }
+
+    /// Whether a part may read before the others have their keys. XREADGROUP and PFCOUNT change what they read, and the TTL of
+    /// MSETEX counts from then.
+    var readsAtOnce: Bool { route == .multiKey && id != .xreadgroup && id != .pfcount && id != .msetex }
 }
 
 /// A planned command between its phases. Only the origin changes it, while no part is at work.
@@ -85,6 +86,8 @@ final class Planning {
     var reply: [UInt8] = []
     /// In place of the reply.
     var wait: Wait?
+    /// The journal gets the command as it came, and not its writes.
+    var isVerbatim = false
     /// The blocked client whose command this is, and the key that has woken it.
     var retried: (waiter: Waiter, key: KeyHash)?
 

@@ -31,6 +31,8 @@ package final class Transaction: @unchecked Sendable {
     private(set) var division: Division?
     /// One of them is an MSET that divides, of which no shard may refuse its part.
     private(set) var dividesMSET = false
+    /// One of them sets a TTL of which a wait for a busy core could use up much.
+    private(set) var setsShortTTL = false
     /// One was refused: EXEC runs none.
     var hasErrors = false
     var routing = TransactionRouting()
@@ -75,6 +77,8 @@ package final class Transaction: @unchecked Sendable {
         self.commands = commands
     }
 
+    private static var shortTTLMillis: Int64 { Bound.fixed(60_000, .promised) }
+
     /// How many commands there are.
     var count: Int { commands.body.requests.count }
 
@@ -106,7 +110,10 @@ package final class Transaction: @unchecked Sendable {
         _ call: borrowing Call, _ profile: CommandProfile, _ division: Division, from client: SocketID,
         version: RESPVersion
     ) {
-        if profile.flags.contains(.write) { writes = true }
+        if profile.flags.contains(.write) {
+            writes = true
+            if let millis = call.relativeTTLMillis, millis <= Self.shortTTLMillis { setsShortTTL = true }
+        }
         if call.command == .publish || call.command == .spublish || call.command == .pfcount {
             pausesAsWrite = true
         }

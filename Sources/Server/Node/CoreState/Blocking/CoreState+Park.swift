@@ -26,7 +26,11 @@ extension CoreState {
         let silence = clients.connections[index].suspendSilence()
         let wantsReply = silence.isEmpty
         let start = clients.beginReply(index)
-        _ = checkedOwner.map { hop(index, call, to: $0) } ?? routeMany(index, call, profile)
+        if let checkedOwner {
+            hopChecked(index, call, to: checkedOwner)
+        } else {
+            _ = routeMany(index, call, profile)
+        }
         clients.connections[index].restoreSilence(silence)
         let isAnswered = clients.connections[index].order.isEmpty
         let wait = clients.connections[index].reply.takeWait()
@@ -185,6 +189,7 @@ extension CoreState {
             own.shard.awaited.noteWriteToAll()
         }
         serveDeferredWaiters()
+        own.publishDebtToWaiters(base)
         while let waiter = blocking.timed.last, let deadline = waiter.deadline, deadline <= base.instant {
             blocking.timed.removeLast()
             endWaitIfOverdue(waiter)

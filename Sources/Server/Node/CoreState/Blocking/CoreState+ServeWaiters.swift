@@ -31,6 +31,7 @@ extension CoreState {
 
     private mutating func serveOrDefer(_ hash: KeyHash, after holder: Step?) {
         if !own.isBetweenCommands(base) || !serveQueue(hash, after: holder) {
+            own.noteDebtToWaiters(base)
             own.waiterQueues.deferred.insert(hash)
         }
     }
@@ -63,6 +64,8 @@ extension CoreState {
                 own.shard.awaited.repeatPass(hash)
                 return false
             }
+            let wasQueued = waiter.isQueuedEverywhere
+            let needsAllKeys = own.needsAllKeys(waiter, wokenBy: next.keyIndex, after: holder, base)
             guard waiter.claim() else { continue }
             if waiter.isWrite, !waiter.wait.onlyPrepares, Self.hasHungUp(waiter.descriptor) {
                 _ = waiter.end()
@@ -70,7 +73,7 @@ extension CoreState {
             } else {
                 retry(
                     waiter, for: hash,
-                    withAllKeys: own.needsAllKeys(waiter, wokenBy: next.keyIndex, after: holder, base))
+                    withAllKeys: needsAllKeys || wasQueued && !waiter.isQueuedEverywhere)
                 base.followTime(to: Cycles.now())
             }
         }
@@ -135,6 +138,8 @@ extension CoreState {
                 parts: parts(of: call, profile), isWrite: waiter.isWrite, origin: base.id, at: base.now,
                 answering: (.none, 0, waiter.version))
             for part in step.parts { part.charge(to: waiter.account) }
+            own.noteDebtToWaiters(base)
+            own.waiterQueues.retryCount += 1
             own.shard.awaited.setBusy(true, hash)
             return launch(step)
         }
@@ -162,6 +167,7 @@ extension CoreState {
 
     /// A retry on several cores is over.
     mutating func concludeRetry(_ waiter: Waiter, for hash: KeyHash, reply: RawSpan, wait: Wait?) {
+        own.waiterQueues.retryCount -= 1
         own.shard.awaited.setBusy(false, hash)
         // If it would still block, the pass goes on behind it; else two such waiters would take turns for ever.
         if let wait { release(waiter, for: wait) } else { conclude(waiter, reply: reply) }

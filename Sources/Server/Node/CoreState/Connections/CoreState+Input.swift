@@ -14,7 +14,10 @@ extension CoreState {
         else { return false }
         clients.pacing.noteReceived(from: socket)
         clients.connections[index].lastActiveAt = base.now.rawValue
-        if exclusive.stage != .idle { exclusive.noteInput(of: index, at: base.instant) }
+        if exclusive.stage != .idle {
+            exclusive.noteInput(
+                of: index, behind: clients.connections[index].queryBuffer.count, at: base.instant)
+        }
         base.statistics.counters.bytesReceived &+= UInt64(bytes)
         base.statistics.counters.receives &+= 1
         return true

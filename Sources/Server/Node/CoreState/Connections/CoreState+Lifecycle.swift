@@ -251,7 +251,7 @@ extension CoreState {
         clients.clientBudget.bytes -= clients.connections[index].countedBytes
         if clients.connections[index].countedBytes > 0 { clients.publishClientBytes(base) }
         forgetTransaction(index)
-        settleDependencies(index, isClosed: true)
+        releaseMessages(of: index, before: nil)
         endPins(index, isClosed: true)
         clients.connections[index] = Connection(socket: .none, id: 0, now: 0)
         own.memory.clientClosed()

@@ -52,11 +52,17 @@ extension CoreState {
     mutating func settleReplies(_ index: ConnectionIndex) {
         if clients.connections[index].flags.contains(.hasWaitingReads) { placeMisses(index) }
         enforceLimits(index)
-        if clients.connections[index].flags.contains(anyOf: [.hasDependencies, .awaitsWatch, .inWave]) {
-            settleDependencies(index)
+        if clients.connections[index].flags.contains(anyOf: [.holdsMessages, .awaitsWatch]) {
+            followReplies(index)
         }
         if clients.connections[index].outputBytes >= OutputSize.worthChecking { weighOutput(index) }
         clients.addToFlushList(index)
+    }
+
+    @inline(never)
+    private mutating func followReplies(_ index: ConnectionIndex) {
+        if clients.connections[index].order.isEmpty { clients.connections[index].gotAllReplies() }
+        releaseMessages(of: index, before: clients.connections[index].order.headTicket)
     }
 
     /// Whether the replies that are there wait for those that other cores are about to give: a send costs as much as a dozen

@@ -12,8 +12,8 @@ extension CoreState {
     )
         -> Int
     {
-        // A script reads its replies, and a borrowed shard's pins would be ended on the wrong core.
-        if !clients.connections[index].flags.contains(.scriptClient), !lending.isHolding {
+        // A script reads its replies.
+        if !clients.connections[index].flags.contains(.scriptClient) {
             own.shard.pins = []
         }
         if own.effects.isOn {
@@ -23,7 +23,7 @@ extension CoreState {
         }
         guard let pins = own.shard.pins.take(), !pins.isEmpty else { return 0 }
         return attach(
-            pins.map { PinnedValue($0, from: base.id, since: start) }, to: index, since: start,
+            pins.map { PinnedValue($0, from: own.lender ?? base.id, since: start) }, to: index, since: start,
             isPlainGet: false)
     }
 
@@ -31,7 +31,8 @@ extension CoreState {
     @inline(never) mutating func attach(_ pin: ValuePin, to index: ConnectionIndex, since start: Int) -> Int {
         let placed = PlacedPin(pin, frameEnd: clients.connections[index].reply.buffer.count)
         return attach(
-            [PinnedValue(placed, from: base.id, since: start)], to: index, since: start, isPlainGet: true)
+            [PinnedValue(placed, from: own.lender ?? base.id, since: start)], to: index, since: start,
+            isPlainGet: true)
     }
 
     /// The reply since `start` has the frames of values that this shard has pinned. Returns the bytes not copied.
@@ -101,7 +102,7 @@ extension CoreState {
                 .closing,
             ]) || flags.contains(.executing) && flags.contains(anyOf: .silenced)
         return !copies && clients.connections[index].wait != .firstAttempt
-            && lending.borrower != .holding && (isSimple || !caching.stampedePrefixes.isOn)
+            && (isSimple || !caching.stampedePrefixes.isOn)
     }
 
     /// Puts as much of a connection's output into flight as may leave. False if that is nothing.

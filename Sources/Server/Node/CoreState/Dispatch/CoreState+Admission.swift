@@ -79,7 +79,7 @@ extension CoreState {
             if !clients.isPrimaryLink(index) { (demand.write, demand.sender) = (write, index) }
         }
         var admission = admit(demand)
-        if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index, before: admission) { return waiting }
         switch admission {
         case .lacksMemory:
             if let progress = runRefusedItem(index, command, arguments) { return progress }

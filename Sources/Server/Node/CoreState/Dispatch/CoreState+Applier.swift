@@ -156,11 +156,11 @@ extension CoreState {
 
     // MARK: Atomic phases
 
-    /// Monitors and limits of the replica's own have to see each command where its connection is. And messages keep their place
-    /// among the pushes that writes cause.
+    /// Monitors and limits of the replica's own have to see each command where its connection is. Keyspace events keep their order only
+    /// on one core, and messages their place among invalidations.
     private func canApplyAsStep(_ phase: ApplyPhase) -> Bool {
-        monitors.isEmpty && base.tuning.maxMemory == 0
-            && (!own.writesCausePushes || phase.parts.allSatisfy(\.step.messages.isEmpty))
+        monitors.isEmpty && base.tuning.maxMemory == 0 && !isHeard()
+            && (!own.shard.observation.tracking.hasClients || phase.parts.allSatisfy(\.step.messages.isEmpty))
     }
 
     private mutating func beginStep(for phase: ApplyPhase, _ index: ConnectionIndex) {

@@ -13,9 +13,10 @@ extension CoreState {
         _ requests: Range<Int>, of batch: borrowing RequestBatch, in bytes: RawSpan
     ) -> Int? {
         guard let first = requests.first else { return nil }
-        guard beginRun(of: batch.requests[first].connection) else { return first }
+        let connection = batch.requests[first].connection
+        guard beginRun(of: connection) else { return first }
         let ahead = own.shard.lookahead
-        var isPlain = self.isPlain
+        var isPlain = self.isPlain && !clients.connections[connection].pipeline.credit.wantsLoan
         for index in requests {
             prefetch(behind: index, of: batch, ahead)
             let request = batch.requests[index]
@@ -24,9 +25,12 @@ extension CoreState {
             if isPlain, let done = executePlain(request, arguments) {
                 progress = done
             } else {
-                progress = execute(request, arguments)
-                if progress != .stopBefore { clients.endAsking(after: request) }
-                isPlain = self.isPlain
+                progress =
+                    concernsLoans(connection)
+                    ? executeBesideLoans(request, arguments, input: bytes.from(Int(request.base)))
+                    : execute(request, arguments)
+                if progress != .stopBefore { endDispatch(of: request) }
+                isPlain = self.isPlain && !clients.connections[connection].pipeline.credit.wantsLoan
             }
             switch progress {
             case .goOn: continue
@@ -35,6 +39,13 @@ extension CoreState {
             }
         }
         return nil
+    }
+
+    @inline(__always)
+    private mutating func endDispatch(of request: PendingRequest) {
+        clients.endAsking(after: request)
+        guard clients.connections[request.connection].flags.contains(.awaitsReplicas) else { return }
+        replication.endHeldRequest(of: clients.connections[request.connection].socket)
     }
 
     /// False if the turn has no time left, and the connection goes on in the next.
@@ -61,6 +72,7 @@ extension CoreState {
     var isUnhindered: Bool {
         !pause.isActive && !snapshots.isWalking
             && monitors.isEmpty && !pause.isForTransaction && !base.tuning.limitsClients
+            && !exclusive.isLocked
     }
 
     /// The short form of `execute` for a command with one key on a core that `isPlain`. Nil for any other request.
@@ -91,15 +103,6 @@ extension CoreState {
         } else if let slot = request.place.slot {
             servingCore = base.owner(of: slot)
         }
-        if !clients.connections[index].order.isEmpty {
-            let isWrite = profile.flags.contains(.write)
-            followEarlierRequests(index, isWrite: isWrite)
-            if isWrite, writes(of: index) != .nothing,
-                way(of: index, for: .shares, isWrite: true, steps: .now) == .wait
-            {
-                return nil
-            }
-        }
         let call = Call(
             command, arguments, hash: request.hash, database: clients.connections[index].database,
             now: base.now,
@@ -115,6 +118,9 @@ extension CoreState {
     mutating func execute(_ request: PendingRequest, _ arguments: Arguments) -> Progress {
         let index = request.connection
         if request.command == nil, let progress = executeRenamed(request, arguments) { return progress }
+        if lending.isHolding, !isStepInUse, let progress = executeOnLoan(request, arguments) {
+            return progress
+        }
         if pause.isForTransaction, let progress = waitForNodeChange(index, request.command) {
             return progress
         }
@@ -122,9 +128,6 @@ extension CoreState {
             var record = request
             record.command = .tagApply
             return execute(record, arguments)
-        }
-        if !clients.connections[index].order.isEmpty {
-            followEarlierRequests(index, isWrite: mayWrite(request.command))
         }
         if clients.connections[index].flags.contains(anyOf: .hindering),
             let progress = checkBeforeDispatch(index, request, arguments)
@@ -182,8 +185,9 @@ extension CoreState {
     mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
-        if !clients.connections[index].order.isEmpty, let routed = routeBehind(index, call, profile) {
-            return routed
+        // A tracked read must not be entered ahead of the client's own write.
+        if caching.hasTrackedAtOnce, clients.followsMail(index, base), let waiting = waitForReplies(index) {
+            return waiting
         }
         if cluster.isOn, let routed = routeInCluster(index, call, profile) { return routed }
         return switch profile.route {
@@ -214,22 +218,66 @@ extension CoreState {
     ) -> Progress {
         // Behind a subcommand (OBJECT), whose number of arguments the profile does not know.
         if profile.keys.first > 1, refusesSubcommand(index, call) { return .goOn }
+        var owner = base.id
         if base.coreCount > 1, Int(profile.keys.first) < call.arguments.count {
-            let owner =
+            owner =
                 knownOwner
                 ?? base.owner(of: call.knownSlot ?? Slot.of(key: call.arguments[Int(profile.keys.first)]))
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
-            if owner != base.id || clients.connections[index].flags.contains(.inWave) {
-                return hop(index, call, to: owner)
-            }
         }
-        return executeInTurn(index, call)
+        // With nothing in flight, there is nothing to schedule.
+        if owner == base.id, clients.connections[index].order.isEmpty { return executeInTurn(index, call) }
+        return profile.flags.contains(.write)
+            ? routeWrite(index, call, to: owner) : routeRead(index, call, to: owner)
     }
 
-    /// Runs a command that needs one shard: at once if that is this core's, and nothing of its connection is ahead of it in the wave.
-    mutating func route(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
-        owner == base.id && !clients.connections[index].flags.contains(.inWave)
-            ? executeInTurn(index, call) : hop(index, call, to: owner)
+    /// Runs a command that needs one shard, or sends it there.
+    mutating func route(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, to owner: CoreID
+    ) -> Progress {
+        if owner == base.id, clients.connections[index].order.isEmpty {
+            return executeNow(index, call, on: owner)
+        }
+        return profile.flags.contains(.write)
+            ? routeWrite(index, call, to: owner) : routeRead(index, call, to: owner)
+    }
+
+    @inline(never)
+    private mutating func routeRead(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID)
+        -> Progress
+    {
+        route(index, call, nil, to: owner)
+    }
+
+    @inline(never)
+    private mutating func routeWrite(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID)
+        -> Progress
+    {
+        route(index, call, write(of: call), to: owner)
+    }
+
+    #if compiler(>=6.3)
+        @inline(always)
+    #else
+        @inline(__always)
+    #endif
+    private mutating func route(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ write: Pipeline.Write?, to owner: CoreID
+    ) -> Progress {
+        switch schedule(index, .shard(owner), write, hasShards: hasShard(of: owner, for: index)) {
+        case .wait: return stopUntilAnswered(index)
+        case .runHere: return executeNow(index, call, on: owner)
+        case .send(let permit): return hop(index, call, to: owner, permit)
+        }
+    }
+
+    @inline(never)
+    private mutating func executeNow(_ index: ConnectionIndex, _ call: borrowing Call, on owner: CoreID)
+        -> Progress
+    {
+        guard owner != base.id else { return executeInTurn(index, call) }
+        executeOnLoan(index, call, of: owner)
+        return .goOn
     }
 
     /// Runs a data command on this core's shard, after the steps that hold its keys.
@@ -283,61 +331,41 @@ extension CoreState {
     }
 
     /// Asks the owner of the key; the reply takes its place among the connection's replies when it comes.
-    mutating func hop(_ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) -> Progress {
-        if lending.isHolding, executeOnLoan(index, call, of: owner) { return .goOn }
-        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
+    @inline(__always)
+    mutating func hop(
+        _ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID, _ permit: Pipeline.Permit
+    ) -> Progress {
         if !caching.copies.table.isEmpty, let done = consultCopies(index, call, owner: owner) {
             notePlace(index, base.id, isWrite: false)
             return done
         }
-        forward(index, call, to: owner, in: lane(to: owner, of: index))
-        return .goOn
-    }
-
-    /// Adds a command with one owner to the batch of a lane.
-    @inline(__always)
-    mutating func forward(
-        _ index: ConnectionIndex, _ call: borrowing Call, to owner: CoreID, in lane: Outbox.Lane
-    ) {
         if owner != base.id { base.statistics.counters.hops &+= 1 }
-        let account = clients.replyAccount(index, base)
+        let (account, lane) = (clients.replyAccount(index, base), base.outbox.lane(to: owner, permit))
         let asker = Asker.connection(
             clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
         var request = HopRequest(call, of: asker, version: clients.connections[index].reply.version)
         (request.isTracked, request.needsMemory) = (caching.tracksHop, needsMemory(index, call))
         base.outbox.append(request, call, in: lane)
         base.outbox.chargeLast(in: lane, to: account)
+        return .goOn
     }
 
-    /// Sets a request aside if a step holds a key of it, and sends it with the wave if one is marked. Nil if it may run at once.
+    /// Sends a request to this core's own shard if a key of it is locked or marked. Nil if it may run at once.
+    @inline(never)
     private mutating func waitForLock(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
-        guard !call.flags.contains(.holdsKeys) else { return nil }
+        guard !call.flags.contains(.holdsKeys), !usesLoans(index) else { return nil }
         var list = own.borrowKeys()
         defer { own.giveBack(&list) }
         let hasKeys = own.listLockKeys(of: call, to: &list, base)
         guard own.locks.areLocked(hasKeys ? list : nil) else { return nil }
-        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
+        let write = base.commands.profile(of: call.command).flags.contains(.write) ? write(of: call) : nil
         noteSituation(
             "a write waits on its own core while keys have read copies",
-            if: !caching.copies.table.isEmpty
-                && base.commands.profile(of: call.command).flags.contains(.write))
-        // Its client's later writes go on, and whoever sees those must not find the old value in a copy.
-        if !caching.copies.table.isEmpty { revokeCopies(writtenBy: call.command, call.arguments) }
-        guard own.locks.mustQueue(hasKeys ? list : nil) else {
-            forward(index, call, to: base.id, in: ownLane())
-            enterWave(index)
-            return .goOn
+            if: !caching.copies.table.isEmpty && write != nil)
+        guard case .send(let permit) = schedule(index, .lockedKey, write) else {
+            return stopUntilAnswered(index)
         }
-        leaveChain(index)
-        let account = clients.replyAccount(index, base)
-        let asker = Asker.connection(
-            clients.connections[index].socket, ticket: clients.awaitPlace(index, for: call))
-        let single = base.outbox.smallBatch(for: base.id)
-        single.body.append(call, from: asker, version: clients.connections[index].reply.version)
-        single.body.requests[0].needsMemory = needsMemory(index, call)
-        single.body.charge(to: account)
-        own.setAside(single, hasKeys ? list : nil, &base)
-        return .goOn
+        return hop(index, call, to: base.id, permit)
     }
 
     /// Something is in the way of a connection's next request. Returns nil if it is not in the way of this one.
@@ -348,7 +376,7 @@ extension CoreState {
         let flags = clients.connections[index].flags
         guard flags.isDisjoint(with: .refusing) else { return .stopBefore }
         if flags.contains(.inReserve), !passesReserve(index, request.command, arguments) { return .stopAfter }
-        if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(index, request.command) {
+        if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(index, request.command, arguments) {
             return .stopBefore
         }
         if flags.contains(.restricted), let progress = refuseIfDenied(index, request.command, arguments) {
@@ -363,8 +391,10 @@ extension CoreState {
             if request.command == .exec, !caching.copies.table.isEmpty { prepareCopiesForExec(index) }
             return queue(index, request, arguments)
         }
-        if flags.contains(.awaitsWatch), !staysBehindWatches(index, request.command, arguments) {
-            return stopUntilAnswered(index)
+        if flags.contains(.awaitsWatch), !staysBehindWatches(index, request.command, arguments),
+            let waiting = waitForReplies(index)
+        {
+            return waiting
         }
         return flags.contains(.restricted) ? executeNarrowed(request, arguments) : nil
     }

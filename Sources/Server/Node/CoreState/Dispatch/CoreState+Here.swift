@@ -10,6 +10,9 @@ extension CoreState {
     ) -> Progress {
         if call.command == .publish || call.command == .spublish { return publishMessage(connection, call) }
         if call.command.runsScript { return beginScript(connection, call) }
+        if !call.command.isPipelinedWithData(call.arguments), administrationMustWait(connection, call) {
+            return stopUntilAnswered(connection)
+        }
         if call.command == .script, clients.isPrimaryLink(connection) {
             // A `FlushRecord`: a replica applies no other.
             return controlPlane.runCommand(connection, .mcflush, call, on: &self)
@@ -44,7 +47,6 @@ extension CoreState {
         if case .stopBefore = progress { return progress }
         if control.clientCount != waitingBefore {
             nameWaitingCommand(index, call)
-            leaveChain(connection)
         } else {
             noteExecution(connection, of: index, replySince: start, call)
         }

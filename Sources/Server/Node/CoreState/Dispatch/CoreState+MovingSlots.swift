@@ -38,8 +38,10 @@ extension CoreState {
     // MARK: Transactions
 
     /// WATCH begins only if its keys are here. One that leaves afterwards is noticed by EXEC.
-    mutating func watch(_ index: ConnectionIndex, _ call: borrowing Call, checkedBy owner: CoreID) -> Progress
-    {
+    mutating func watch(
+        _ index: ConnectionIndex, _ call: borrowing Call, checkedBy owner: CoreID,
+        _ decision: Pipeline.Decision
+    ) -> Progress {
         let (copy, client, database) = (
             RequestCopy(call.arguments), clients.connections[index].socket, call.database
         )
@@ -53,7 +55,7 @@ extension CoreState {
             if let error = answers.joined().first { return reply.error(error) }
             if state.clients.isCurrent(client) {
                 let call = Call(.watch, copy.arguments, hash: .none, database: database, now: state.base.now)
-                state.beginWatches(client.index, call, isBehind: false)
+                state.beginWatches(client.index, call, decision, isBehind: false)
             }
             reply.ok()
         }

@@ -16,24 +16,21 @@ private enum Target {
 }
 
 extension CoreState {
-    /// Sends on a command with several keys, or for every shard, that depends on nothing that its connection has in flight.
+    /// Sends on a command with several keys, or for every shard.
     mutating func routeMany(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
         switch target(of: call, profile, index) {
         case .attempt: return attempt(index, call, profile)
-        case .ownShard: return route(index, call, to: base.id)
+        case .ownShard: return route(index, call, profile, to: base.id)
         case .owner(let owner):
             notePlace(index, owner, isWrite: profile.flags.contains(.write))
-            return route(index, call, to: owner)
+            return route(index, call, profile, to: owner)
         case .refusal:
             executeHere(index, call)
             return .goOn
         case .shardByShard: return beginScan(index, call, profile)
-        case .acrossCores(let division):
-            let isSort = call.command.readsUndeclaredKeys(call.arguments)
-            if isSort, let progress = runInPlace(index, call, profile) { return progress }
-            return cross(index, call, profile, division, .now)
+        case .acrossCores(let division): return cross(index, call, profile, division)
         }
     }
 
@@ -59,41 +56,46 @@ extension CoreState {
         }
     }
 
-    /// Sends a command on in a wave or a step: because its keys have several owners, or because of what it depends on.
-    mutating func cross(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division,
-        _ verdict: Dependencies.Verdict
+    /// A command whose keys have several owners: in a wave, in a step, or on borrowed shards.
+    private mutating func cross(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division
     ) -> Progress {
-        let (isWrite, isBehindSteps) = (profile.flags.contains(.write), verdict == .behindSteps)
-        var owner: CoreID?
-        if case .whole(let core) = division, !profile.isForEveryShard { owner = CoreID(core) }
-        if isWrite, owner == nil, announcesWrites, call.command.announcesSeveralKeys,
-            let progress = runInPlace(index, call, profile)
+        let write = profile.flags.contains(.write) ? write(of: call) : nil
+        let hasShards = hasShards(index, for: call, profile) && !movesTooMuchForLoans(call, profile)
+        // Only one core can follow the patterns of SORT, or put the keyspace events of several keys in their order.
+        if !hasShards, !usesLoans(index),
+            call.command.readsUndeclaredKeys(call.arguments)
+                || write?.isHeard == true && call.command.announcesSeveralKeys,
+            let waiting = awaitLoan(index, for: call)
         {
-            return progress
+            return waiting
         }
-        let need: InFlight.Need =
-            owner != nil || dividesInWave(index, call, profile, division) ? .shares : .locks
-        let way = way(of: index, for: need, isWrite: isWrite, steps: verdict, followsSteps: true)
-        if way == .inWave {
-            if let owner { notePlace(index, owner, isWrite: isWrite) }
-            joinWave(index, call, profile, owner: owner, isBehindSteps: isBehindSteps)
-        } else if way == .wait
-            || clients.connections[index].order.count >= clients.connections[index].resultWindow
-                && mayOutgrowLimit(index, call)
+        if mayOutgrowLimit(index, call),
+            clients.connections[index].order.count >= clients.connections[index].resultWindow,
+            let waiting = waitForReplies(index)
         {
-            return stopUntilAnswered(index)
-        } else if !joinRelay(index, call, profile) {
-            beginStep(index, call, profile, verdict)
+            return waiting
+        }
+        let isWave = dividesInWave(call, profile, division)
+        switch schedule(index, isWave ? .shares : .locks, write, hasShards: hasShards) {
+        case .wait: return stopUntilAnswered(index)
+        case .runHere: runOnLoans(index, call, profile)
+        case .send(let permit):
+            if lending.isHolding, index == exclusive.activeClient { leaveLoan() }
+            if isWave {
+                joinWave(index, call, profile, permit)
+            } else {
+                beginStep(index, call, profile, permit)
+            }
         }
         return .goOn
     }
 
     /// Whether the shards can run their shares of a command without locks.
-    private func dividesInWave(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ division: Division
-    ) -> Bool {
-        if profile.readsByShard { return base.coreCount > 1 && !hasShards(index, for: call, profile) }
+    private func dividesInWave(_ call: borrowing Call, _ profile: CommandProfile, _ division: Division)
+        -> Bool
+    {
+        if profile.readsByShard { return base.coreCount > 1 }
         return division == .byKey && !call.flags.contains(.holdsKeys)
             && (!profile.flags.contains(.write) || dividesWrites)
             && own.mayDivideWrite(

@@ -199,7 +199,7 @@ extension CoreState {
             !clients.connections[connection].flags.contains(.asking)
         else { return routeSpecially(connection, call) }
         notePlace(connection, owner, isWrite: profile.flags.contains(.write))
-        return route(connection, call, to: owner)
+        return route(connection, call, profile, to: owner)
     }
 
     @inline(never)
@@ -223,12 +223,21 @@ extension CoreState {
             call.command, call.arguments, hash: hash, database: call.database, now: call.now, flags: flags)
         let profile = base.commands.profile(of: call.command)
         if mayBlock(call, profile) { return attempt(connection, checked, profile, checkedOwner: owner) }
-        _ = hop(connection, checked, to: owner)
-        if clients.usesOtherPort(connection, base) {
-            base.outbox.changeLast(in: .init(owner)) { $0.usesOtherPort = true }
-        }
+        hopChecked(connection, checked, to: owner)
         _ = stopUntilAnswered(connection)
         return .stopAfter
+    }
+
+    /// Sends a call whose keys the owner has to check, for a connection that has all its replies.
+    mutating func hopChecked(_ connection: ConnectionIndex, _ call: borrowing Call, to owner: CoreID) {
+        if usesLoans(connection) { leaveLoan() }
+        guard case .send(let permit) = schedule(connection, owner == base.id ? .lockedKey : .shard(owner))
+        else {
+            preconditionFailure("nothing is in the way of a connection that has all its replies")
+        }
+        _ = hop(connection, call, to: owner, permit)
+        guard clients.usesOtherPort(connection, base) else { return }
+        base.outbox.changeLast(in: base.outbox.lane(to: owner, permit)) { $0.usesOtherPort = true }
     }
 
     // MARK: Transactions

@@ -1,3 +1,4 @@
+import Buffers
 import Commands
 import Hooks
 import Keyspace
@@ -12,6 +13,9 @@ extension CoreState {
     mutating func beginScan(_ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress
     {
+        guard schedule(index, .scan, hasShards: hasShards(index, for: call, profile)) != .wait else {
+            return stopUntilAnswered(index)
+        }
         clients.connections[index].lastCommand = StatIndex(call.command)
         if profile.route.merge == .cursor { scan(index, call) } else { draw(index, call) }
         return .goOn
@@ -30,15 +34,38 @@ extension CoreState {
         var cursor = ordering.borrowWriter(version: .v2)
         defer { ordering.giveBack(&cursor) }
         Decimal.append(ShardCursor.unpack(request.cursor / UInt64(base.coreCount)), to: &cursor.buffer)
-        base.outbox.request(
-            call, replacingFirst: cursor.buffer.bytes, of: scanner(index, shardIndex),
-            version: clients.connections[index].reply.version, in: .init(CoreID(rawValue: shardIndex)))
-        base.outbox.chargeLast(in: .init(CoreID(rawValue: shardIndex)), to: account)
+        ask(
+            call, cursor: cursor.buffer.bytes, of: scanner(index, shardIndex),
+            version: clients.connections[index].reply.version, account: account)
+    }
+
+    /// Puts a scan's question to the shard that its asker names. A borrowed shard answers at once.
+    /// - Parameter cursor: replaces the first argument, unless it is empty.
+    /// - Parameter isRepeated: the shard has paused among its expired keys. It gets mail, so that others are served meanwhile.
+    private mutating func ask(
+        _ call: borrowing Call, cursor: RawSpan = RawSpan(), of asker: Asker, version: RESPVersion,
+        account: OutputAccount? = nil, isRepeated: Bool = false
+    ) {
+        guard case .scanning(let socket, _, let shard, _, _) = asker else {
+            preconditionFailure("a scan asks")
+        }
+        let core = CoreID(rawValue: shard)
+        let isHere = !isRepeated && hasAllShards(for: socket.index)
+        let lane = isHere ? base.outbox.stepLane(of: core) : base.outbox.lane(to: core, continuing: asker)
+        if cursor.isEmpty {
+            base.outbox.request(call, of: asker, version: version, in: lane)
+        } else {
+            base.outbox.request(call, replacingFirst: cursor, of: asker, version: version, in: lane)
+        }
+        base.outbox.chargeLast(in: lane, to: account)
+        guard isHere, let batch = base.outbox.takeStepParts().first?.commands else { return }
+        withShard(of: core) { $0.serveAll(&batch.body, of: $0.base.id, mayWait: false) }
+        deliver(batch)
     }
 
     private mutating func scanner(_ index: ConnectionIndex, _ shard: UInt16) -> Asker {
         .scanning(
-            clients.connections[index].socket, ticket: clients.awaitScan(index), shard: shard, goesOn: false,
+            clients.connections[index].socket, ticket: clients.awaitPlace(index), shard: shard, goesOn: false,
             isInSlowLog: false)
     }
 
@@ -69,14 +96,12 @@ extension CoreState {
             scans[step] = found
             let start = [UInt8(ascii: "0")]
             let call = body.call(of: body.requests[index], at: base.now, base.tuning)
-            base.outbox.request(
-                call, replacingFirst: start.span.raw,
+            return ask(
+                call, cursor: start.span.raw,
                 of: .scanning(
                     socket, ticket: ticket, shard: shard + 1, goesOn: true,
                     isInSlowLog: body.requests[index].asker.isInSlowLog),
-                version: body.requests[index].version, in: .init(CoreID(rawValue: shard + 1)))
-            return base.outbox.chargeLast(
-                in: .init(CoreID(rawValue: shard + 1)), to: body.charge(at: index)?.account)
+                version: body.requests[index].version, account: body.charge(at: index)?.account)
         }
         var writer = ordering.borrowWriter(version: .v2)
         defer { ordering.giveBack(&writer) }
@@ -92,7 +117,7 @@ extension CoreState {
 
     /// RANDOMKEY asks every shard for a key and for its number of keys.
     private mutating func draw(_ index: ConnectionIndex, _ call: borrowing Call) {
-        let (socket, ticket) = (clients.connections[index].socket, clients.awaitScan(index))
+        let (socket, ticket) = (clients.connections[index].socket, clients.awaitPlace(index))
         var found = ScanFound()
         found.shardsLeft = base.coreCount
         scans[ScanFound.Step(socket: socket, ticket: ticket)] = found
@@ -100,11 +125,11 @@ extension CoreState {
             call.command, call.arguments, hash: .none, database: call.database, now: call.now,
             flags: call.flags.union(.retries))
         for shard in 0..<UInt16(base.coreCount) {
-            base.outbox.request(
+            ask(
                 part,
                 of: .scanning(
                     socket, ticket: ticket, shard: shard, goesOn: shard > 0, isInSlowLog: shard > 0),
-                version: clients.connections[index].reply.version, in: .init(CoreID(rawValue: shard)))
+                version: clients.connections[index].reply.version)
         }
     }
 
@@ -118,12 +143,12 @@ extension CoreState {
             preconditionFailure("a shard answers a draw that is under way")
         }
         if header.kind == .integer, clients.isCurrent(socket) {
-            return base.outbox.request(
+            return ask(
                 body.call(of: request, at: base.now, base.tuning),
                 of: .scanning(
                     socket, ticket: ticket, shard: shard, goesOn: true, isInSlowLog: request.asker.isInSlowLog
                 ),
-                version: request.version, in: .init(CoreID(rawValue: shard)))
+                version: request.version, isRepeated: true)
         }
         if header.kind == .array, case .element(let count) = ReplyElement.read(reply, at: header.end) {
             let weight = Int(Decimal.parse(reply.extracting(count.payload)) ?? 0)
@@ -138,8 +163,10 @@ extension CoreState {
         found.shardsLeft -= 1
         scans[step] = found.shardsLeft > 0 ? found : nil
         guard found.shardsLeft == 0 else { return }
-        // A transaction that holds all keys sees no other's renames.
-        guard found.keys.isEmpty, header.isNull, !request.flags.contains(.holdsKeys) else {
+        // Whoever holds all keys sees no other's renames.
+        guard found.keys.isEmpty, header.isNull, !request.flags.contains(.holdsKeys),
+            !hasAllShards(for: socket.index)
+        else {
             let key = found.keys
             return fulfil(socket, ticket: ticket, with: key.isEmpty ? reply : key.span.raw)
         }

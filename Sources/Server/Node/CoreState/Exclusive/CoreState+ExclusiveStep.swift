@@ -21,45 +21,49 @@ extension CoreState {
 
     /// Brings the step to the present. If anything may wait behind it, the step keeps its time, and runs only what had come before it
     /// began: a later request may depend on what waits. The same holds if the clock has been set back, since a step's time never goes back.
-    private func hasTime(for index: ConnectionIndex, in holder: HeldLocks) -> Bool {
-        guard let step = holder.step else { return true }
-        if holder.time.now.rawValue <= base.clock.present.rawValue &+ 10, base.mayCatchUp(step) {
-            holder.time = holder.time.moved(to: max(holder.time.now, base.now))
-            return true
+    private mutating func hasTime(for index: ConnectionIndex, in holder: HeldLocks) -> Bool {
+        let client = clients.connections[index].socket
+        let cameBefore = exclusive.cameBefore(client)
+        guard !cameBefore || holder.time.now < base.now, let step = holder.step else { return true }
+        guard holder.time.now.rawValue <= base.clock.present.rawValue &+ 10, base.mayCatchUp(step) else {
+            return cameBefore
         }
-        return exclusive.served.map {
-            $0.client == clients.connections[index].socket && $0.since <= exclusive.beganAt
-        } ?? false
+        holder.time = holder.time.moved(to: max(holder.time.now, base.now))
+        exclusive.noteCaughtUp(with: client)
+        return true
     }
 
     /// The request at hand is dispatched again inside a step.
-    mutating func awaitExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress {
+    /// - Parameter isAdmitted: it has had its turn among the writes that wait for memory.
+    mutating func awaitExclusiveStep(
+        _ index: ConnectionIndex, needing shards: ShardSet, isAdmitted: Bool = true
+    ) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: base.coreCount)
-        if own.isOverMemory(base) { own.memory.waiting.noteAdmitted(index.offset) }
+        if isAdmitted, own.isOverMemory(base) { own.memory.waiting.noteAdmitted(index.offset) }
         block(index, for: .exclusiveStep)
         exclusive.enqueue(clients.connections[index].socket, since: base.instant)
         if exclusive.stage == .idle { beginExclusiveStep() }
         return .stopBefore
     }
 
-    /// Makes a connection the active client of a step whose shards are all here, and returns `.goOn`; or has it wait for that.
-    /// Nil if an owner keeps its shard.
-    private mutating func enterExclusiveStep(_ index: ConnectionIndex, needing shards: ShardSet) -> Progress?
-    {
-        guard base.coreCount > 1, base.mayLendShard, tracker(of: index)?.isKnownToAllCores != false else {
-            return nil
-        }
-        if let waiting = waitForReplies(index) { return waiting }
+    /// Whether a connection's requests can run on other cores' shards. All cores must know how its reads are tracked.
+    func mayUseLoans(_ index: ConnectionIndex) -> Bool {
+        base.coreCount > 1 && base.mayLendShard && tracker(of: index)?.isKnownToAllCores != false
+    }
+
+    /// Has a connection wait for a step, and for its shards. Returns `.goOn` once they are here, and nil if an owner keeps its shard.
+    mutating func awaitShards(_ shards: ShardSet, for index: ConnectionIndex, isAdmitted: Bool) -> Progress? {
+        let isIncomplete = exclusive.isServing && lending.isHolding && !hasShardsOfStep
+        noteSituation("a request finds that an owner has kept its shard", if: isIncomplete)
+        guard mayUseLoans(index), !isIncomplete else { return nil }
+        guard clients.connections[index].order.isEmpty else { return waitForReplies(index) }
         guard let held = joinExclusiveStep(index, needing: shards)?.shards else {
-            return awaitExclusiveStep(index, needing: shards)
+            return awaitExclusiveStep(index, needing: shards, isAdmitted: isAdmitted)
         }
-        if lending.loans.has(held, coreCount: base.coreCount) {
-            (exclusive.activeClient, exclusive.activeClientHasShards) = (index, true)
-            return .goOn
-        }
+        if hasShardsOfStep { return .goOn }
         guard lending.borrower == .idle, lending.loans.declined.isEmpty else { return nil }
         askForShards(held)
-        if own.isOverMemory(base) { own.memory.waiting.noteAdmitted(index.offset) }
+        if isAdmitted, own.isOverMemory(base) { own.memory.waiting.noteAdmitted(index.offset) }
         block(index, for: .shards)
         exclusive.enqueueFirst(clients.connections[index].socket, since: exclusive.beganAt)
         return .stopBefore
@@ -73,54 +77,19 @@ extension CoreState {
     }
 
     /// Whether an admitted request may wait for a step, and be admitted again there.
-    private var mayRunInPlace: Bool { base.conditions.isSubset(of: .readOnlyReplica) && !pause.isActive }
-
-    /// Runs a command on borrowed shards: SORT with a pattern, or a write whose keyspace events must keep their order. Nil if it has to
-    /// go the usual way.
-    @inline(never)
-    mutating func runInPlace(_ index: ConnectionIndex, _ asked: borrowing Call, _ profile: CommandProfile)
-        -> Progress?
-    {
-        guard mayRunInPlace, !cluster.isOn, asked.flags.isDisjoint(with: [.holdsKeys, .replays]) else {
-            return nil
-        }
-        let reach: KeyReach = asked.command.readsUndeclaredKeys(asked.arguments) ? .unknown : .declared
-        let entry = enterExclusiveStep(
-            index, needing: shardsNeeded(by: asked.command, asked.arguments, reach: reach))
-        guard entry == .goOn, let held = scripting.stepHolder else { return entry }
-        defer { leaveExclusiveStep() }
-        // Like all that runs in the step, it has the step's time: a wave that waits behind it may have no later one.
-        noteSituation(
-            "a SORT with a pattern runs at the earlier time of its step", if: held.time.now < base.now)
-        let time = base.clock.time(at: held.time.now)
-        let call = Call(
-            asked.command, asked.arguments, hash: asked.hash, database: asked.database, now: time.now,
-            lateMillis: time.lateMillis, flags: asked.flags, stringLengthMax: asked.stringLengthMax,
-            databaseCount: asked.databaseCount, random: asked.random, maxMemory: base.tuning.maxMemory)
-        // The step's next write may come before the mail with this read.
-        if call.command == .sortRO, tracker(of: index)?.tracksReads == true {
-            track(call, of: index, for: ClientAddress(clients.connections[index].socket, on: base.id))
-        }
-        if call.keyIndices.count > 1 || replication.isReplica {
-            beginStep(index, call, profile, .now)
-            return .goOn
-        }
-        #if DEBUG
-            own.shard.showWitness(call, way: .withoutOwner)
-        #endif
-        let (loans, source) = (lending.loans, base.owner(of: call.arguments[1]))
-        answer(index, call) { loans.sort(call, of: source, own: &$0, reply: &$1) }
-        for core in 0..<base.coreCount { if let loan = loans[CoreID(core)] { noteUse(of: loan) } }
-        return .goOn
-    }
+    var mayRunInPlace: Bool { base.conditions.isSubset(of: .readOnlyReplica) && !pause.isActive }
 
     /// An admitted EXEC with scripts, or a long one across cores: runs its commands where they are queued. Nil if it has to wait for locks of its own.
     mutating func execInPlace(
-        _ index: ConnectionIndex, _ transaction: Transaction, on needed: ShardSet = .all
+        _ index: ConnectionIndex, _ transaction: Transaction, on needed: ShardSet = .all,
+        areHere: Bool = false
     ) -> Progress? {
-        guard mayRunInPlace, !transaction.wantsAllKeys, transaction.routing.check == nil else { return nil }
+        guard areHere || mayRunInPlace && !transaction.wantsAllKeys, transaction.routing.check == nil else {
+            return nil
+        }
         var shards =
-            transaction.runsScripts ? chooseShards(of: transaction, for: transaction.commands.body) : needed
+            transaction.runsScripts && !transaction.wantsAllKeys
+            ? chooseShards(of: transaction, for: transaction.commands.body) : needed
         let watched = transaction.watched
         for watch in watched.watches { shards.insert(watch.core, coreCount: base.coreCount) }
         // A watch that has ended counts as changed, so the ordinary way then aborts.
@@ -130,8 +99,9 @@ extension CoreState {
             lockOwnShard(for: hold, of: clients.connections[index].socket, at: base.clock.time)
             clients.connections[index].heldLocks = hold
         } else {
-            let entry = enterExclusiveStep(index, needing: shards)
+            let entry = awaitShards(shards, for: index, isAdmitted: true)
             guard entry == .goOn, let held = scripting.stepHolder else { return entry }
+            (exclusive.activeClient, exclusive.activeClientHasShards) = (index, true)
             if !watched.isEmpty, hasChangedOnLoans(watched) || watched.hasExpired(at: held.time.now) {
                 leaveExclusiveStep()
                 return nil
@@ -151,17 +121,20 @@ extension CoreState {
 
     private mutating func beginExclusiveStep() {
         let step = holdShards(for: nil, on: base.id, shards: exclusive.wanted ?? .all)
-        (exclusive.stage, exclusive.beganAt, scripting.stepHolder) = (
-            .locking, base.instant, step.work.heldLocks
-        )
-        exclusive.lateSenders.removeAll()
+        exclusive.begin(at: base.instant)
+        scripting.stepHolder = step.work.heldLocks
         launch(step)
     }
 
     /// A script of the step has ended.
     mutating func endScript(of step: Step) {
         publishBlock(of: step)
-        step.block.reopen()
+        if step.hasBlock { step.block.reopen() }
+        endRequestInStep()
+    }
+
+    /// A client that is blocked on a key gets it before the step's next request can.
+    mutating func endRequestInStep() {
         if own.shard.awaited.hasWritten { exclusive.end() }
         exclusive.noteScript(openFor: base.tuning.milliCycles)
     }
@@ -170,6 +143,12 @@ extension CoreState {
         if let holder = scripting.stepHolder.take() { letGo(of: holder) }
         (exclusive.stage, exclusive.isNeeded, lending.loans.declined) = (.idle, false, [])
         if exclusive.hasWaiting { beginExclusiveStep() } else { exclusive.wanted = nil }
+    }
+
+    /// No owner has kept its shard, or taken it back.
+    var hasShardsOfStep: Bool {
+        lending.isHolding
+            && lending.loans.count + 1 == scripting.stepHolder?.shards.count(coreCount: base.coreCount)
     }
 
     /// A script or transaction of the step is under way, or shards are on their way.
@@ -188,8 +167,10 @@ extension Core where Ring: ~Copyable {
     mutating func runExclusiveStep() {
         if state.lending.borrower == .answered, state.scripting.suspended == nil { state.takeShards() }
         while state.exclusive.isOpen, !state.isStepInUse, let next = state.exclusive.dequeue() {
-            state.exclusive.servedInputAt =
-                state.exclusive.lateSenders.contains(next.client.index.offset) ? state.base.instant : .past
+            if state.hasShardsOfStep, state.clients.isCurrent(next.client) {
+                state.clients.connections[next.client.index].pipeline.credit.pay(
+                    forShards: state.lending.loans.count + 1)
+            }
             state.clients.unblock(next.client)
             (state.exclusive.isServing, state.exclusive.served) = (true, next)
             resume()
@@ -202,6 +183,7 @@ extension Core where Ring: ~Copyable {
     /// release of its lock when it wakes by itself.
     @inline(never)
     mutating func settleBorrowedShards() {
+        if state.exclusive.isKept { state.lending.askedAt = state.base.instant }
         if state.exclusive.isLocked, !state.isStepInUse {
             if state.keepExclusiveStep() { return }
             state.endExclusiveStep()
@@ -214,7 +196,6 @@ extension Core where Ring: ~Copyable {
             }
         }
         state.exclusive.stopKeeping()
-        state.lending.loans.giveBack()
-        state.lending.borrower = .idle
+        state.lending.endLoans(at: ring.now())
     }
 }

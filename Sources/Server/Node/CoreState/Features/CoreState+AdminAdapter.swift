@@ -25,7 +25,7 @@ extension CoreState {
             call.command, call.arguments, hash: own.shard.hash(key), database: call.database, now: call.now,
             flags: call.flags)
         let owner = base.owner(of: key)
-        return route(index, keyed, to: owner)
+        return route(index, keyed, base.commands.profile(of: .memory), to: owner)
     }
 
     // MARK: DEBUG

@@ -159,7 +159,7 @@ extension CoreState {
     private mutating func waitForLease(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress? {
         guard let millis = CoreCaching.waitMillis(of: call) else { return nil }
         let (client, owner) = (clients.connections[index].socket, base.owner(of: call.arguments[1]))
-        if owner == base.id, own.locks.isIdle, !clients.connections[index].flags.contains(.inWave),
+        if owner == base.id, own.locks.isIdle, !clients.followsMail(index, base),
             Leases.prospect(of: call, on: &own.shard) == .value
         {
             return nil
@@ -253,30 +253,27 @@ extension CoreState {
     )
         -> Progress
     {
-        let (flags, isHere) = (
-            clients.connections[index].flags, base.owner(of: plain.arguments[1]) == base.id
-        )
+        let flags = clients.connections[index].flags
+        let isHere = base.owner(of: plain.arguments[1]) == base.id && !clients.followsMail(index, base)
         chooseExpiryView(for: plain.flags)
         let isSingle = Stampede.isSingleRead(plain.command, plain.arguments)
         let way = ProtectedRead.choose(flags, isSingle: isSingle) {
-            verdictOfSteps(on: plain, of: index) != .now
-        } mayHaveToFill: {
-            if isHere, !flags.contains(.inWave), own.locks.isIdle, Stampede.isPlainHit(plain, on: &own.shard)
-            {
+            if isHere, own.locks.isIdle, Stampede.isPlainHit(plain, on: &own.shard) {
                 return false
             }
             return clients.mayFill(plain.arguments[1], index, base)
         }
         switch way {
         case .plain: return routeWithinLimit(index, plain, profile)
-        case .afterReplies: return stopUntilAnswered(index)
         case .keyByKey: return routeProtectedKeys(index, plain, profile)
         case .marked: break
         }
         guard !lending.isHolding else { return clients.postpone(index) }
         let call = Stampede.marked(plain)
-        guard isHere, !flags.contains(.inWave) else { return routeWithinLimit(index, call, profile) }
-        guard clients.mayAwaitMore(index, base) else { return stopUntilAnswered(index) }
+        guard isHere else { return routeWithinLimit(index, call, profile) }
+        guard schedule(index, .shard(base.id)) == .runHere, clients.mayAwaitMore(index, base) else {
+            return stopUntilAnswered(index)
+        }
         let batch = singleBatch(call, of: index)
         serveAll(batch)
         base.outbox.post(.replies(batch), to: base.id)
@@ -333,7 +330,7 @@ extension CoreState {
         let isAlone = clients.connections[index].order.isEmpty
         // A request for this core's own shard is forwarded only to stay behind others in the wave.
         guard owner != base.id, call.command == .get || call.command == .leaseGet,
-            way(of: index, for: .readCopy) == .here
+            isAlone || !clients.orderFacts(index, base).keepsOneOrder
         else {
             revokeCopies(writtenBy: call.command, call.arguments)
             caching.copies.noteForwarded(by: index.offset, to: owner, isAlone: isAlone)

@@ -1,7 +1,9 @@
+import Bounds
 import Buffers
 import Commands
 import Hooks
 import PubSub
+import Reactor
 import Service
 import Wire
 
@@ -38,13 +40,11 @@ extension CoreState {
     /// for their keys by then.
     mutating func publishMessage(_ index: ConnectionIndex, _ call: borrowing Call) -> Progress {
         let socket = clients.connections[index].socket
-        let followsOnlyMessages =
-            clients.connections[index].order.isEmpty
-            || clients.connections[index].order.count == pubsub.unansweredCount(of: socket)
-        let way = way(
-            of: index, for: followsOnlyMessages || own.mayOvertakeReplies(call) ? .message : .allReplies)
-        guard way != .wait else { return stopUntilAnswered(index) }
-        if !followsOnlyMessages { base.requestFence() }
+        let isOnLoan = hasShard(of: base.id, for: index)
+        let isLarge = call.arguments.bytes.byteCount > Bound.varied(8 << 10, atLeast: 16)
+        let decision = schedule(index, .message(isLarge: isLarge), hasShards: isOnLoan)
+        noteSituation("a message waits on a node of one core", if: decision == .wait && base.coreCount == 1)
+        guard decision != .wait else { return stopUntilAnswered(index) }
         if pause.isTimed, mustPause(index, call.command, .write) { return .stopBefore }
         guard !clients.isPrimaryLink(index) else {
             // Nobody reads the number of receivers, so the other cores need not answer.
@@ -73,13 +73,23 @@ extension CoreState {
         holdPushes(of: index)
         defer { releasePushes(of: index) }
         // A subscriber on this core could otherwise read before the connection's requests in the wave have run.
-        let isBehind = way == .inWave && !pubsub.subscriptions.isEmpty
-        let receivers = !isBehind && pubsub.deliversAtOnce(message) ? deliver(message) : nil
+        let isBehind = decision != .runHere && !pubsub.subscriptions.isEmpty
+        var receivers = !isBehind && pubsub.deliversAtOnce(message) ? deliver(message) : nil
+        let awaitsBus =
+            usesBus && !cluster.takesMessagesAtOnce
+            && !(isOnLoan && lending.loans[.first]?.audience?.takesMessages == true)
+        let mayAnswer = pubsub.canAnswerAtOnce(socket, awaitsBus: awaitsBus)
+        // A publisher that is a subscriber gets its own message before any later reply.
+        if receivers == nil, isOnLoan, mayAnswer, pubsub.caller == nil,
+            !clients.connections[exclusive.activeClient ?? index].flags.contains(.subscribed)
+        {
+            receivers = receiverCount(onLoansOf: message)
+            if receivers != nil { broadcast(message) }
+        }
         let start = clients.beginReply(index)
         clients.connections[index].lastCommand = StatIndex(call.command)
         noteExecution(index, of: StatIndex(call.command), replySince: start, call)
-        let awaitsBus = usesBus && !cluster.takesMessagesAtOnce
-        if let receivers, pubsub.canAnswerAtOnce(socket, awaitsBus: awaitsBus) {
+        if let receivers, mayAnswer {
             clients.connections[index].reply.integer(receivers)
             endReply(index, since: start)
         } else {
@@ -122,12 +132,23 @@ extension CoreState {
         }
         // The stream gets it behind the connection's earlier writes, which are in the journal when they are answered.
         guard clients.connections[index].order.isEmpty else {
-            let ticket = clients.connections[index].order.nextTicket
-            let number = clients.openDependencies(index)
-            return clients.dependencies[number].noteMessage(message.command, before: ticket)
+            clients.connections[index].changedHeldMessages(hasAny: true)
+            return clients.heldMessages.hold(
+                message.command, of: index, before: clients.connections[index].order.nextTicket)
         }
         own.publishEffects(base)
         replication.sendToReplicas(message.command)
+    }
+
+    /// Replies have come, so the replicas may get the messages behind them.
+    /// - Parameter head: the first ticket that is not answered; nil if the connection is closed.
+    mutating func releaseMessages(of index: ConnectionIndex, before head: UInt32?) {
+        guard clients.connections[index].flags.contains(.holdsMessages) else { return }
+        let (commands, hasMore) = clients.heldMessages.take(of: index, before: head)
+        clients.connections[index].changedHeldMessages(hasAny: hasMore)
+        guard !commands.isEmpty else { return }
+        own.publishEffects(base)
+        replication.sendToReplicas(commands)
     }
 
     /// What a subscriber's own command publishes waits until the reply has been written, or has its place in the order.

@@ -149,21 +149,37 @@ extension CoreState {
     {
         if needsNoReplicas(index, command) { return nil }
         guard clients.connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else {
+            replication.noteHeldWrite(of: clients.connections[index].socket)
             return nil
         }
         if let waiting = waitForReplies(index) { return waiting }
         clients.connections[index].holdReplies(for: .replicas)
         replication.holdWrites(
-            of: clients.connections[index].socket, replyStart: clients.connections[index].reply.buffer.count)
+            of: clients.connections[index].socket, replyStart: clients.connections[index].reply.buffer.count,
+            isSilenced: clients.connections[index].flags.contains(anyOf: .silenced))
         base.active.insert(.replication)
         return nil
     }
 
     /// Whether a connection with held replies has to wait before this command; if so it is blocked.
-    mutating func waitsBehindHeldWrites(_ index: ConnectionIndex, _ command: CommandID?) -> Bool {
-        let flags = command.map { base.commands.profile(of: $0).flags } ?? []
-        guard !clients.connections[index].flags.contains(.executing),
-            replication.blocksBehindHeldWrites(clients.connections[index].socket, before: flags)
+    mutating func waitsBehindHeldWrites(
+        _ index: ConnectionIndex, _ command: CommandID?, _ arguments: Arguments
+    ) -> Bool {
+        let flags = clients.connections[index].flags
+        var (isBrief, isWrite) = (false, false)
+        if let command, case let profile = base.commands.profile(of: command),
+            flowsWithData(command, profile, arguments)
+        {
+            let mayBlock =
+                profile.flags.contains(.blocking) && !flags.contains(.inTransaction)
+                && command.blocks(arguments)
+            (isBrief, isWrite) = (
+                !mayBlock && command != .client && command != .watch, profile.flags.contains(.write)
+            )
+        }
+        guard !flags.contains(.executing),
+            replication.blocksBehindHeldWrites(
+                clients.connections[index].socket, isBrief: isBrief, isWrite: isWrite)
         else { return false }
         block(index, for: .heldWrites)
         return true

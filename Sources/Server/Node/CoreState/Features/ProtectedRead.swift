@@ -7,20 +7,14 @@
 /// For example, fifty clients GET a missing key: each read is marked, so the owner lets one miss and has 49 wait. The same GET inside MULTI
 /// just misses.
 enum ProtectedRead {
-    case plain, afterReplies, keyByKey, marked
+    case plain, keyByKey, marked
 
-    /// The closures are called only if their answer matters.
-    /// - Parameters:
-    ///   - sharesKeys: its client has a step in flight for one of its keys.
-    ///   - mayHaveToFill: the key may be missing, and the client may write it.
-    static func choose(
-        _ flags: Connection.Flags, isSingle: Bool, sharesKeys: () -> Bool,
-        mayHaveToFill: () -> Bool
-    ) -> ProtectedRead {
+    /// - Parameter mayHaveToFill: the key may be missing, and the client may write it. Called only if its answer matters.
+    static func choose(_ flags: Connection.Flags, isSingle: Bool, mayHaveToFill: () -> Bool) -> ProtectedRead
+    {
         guard flags.isDisjoint(with: [.silenced, .executing, .primaryLink, .subscribed, .dropsOutput]),
             !flags.contains(.shared) || flags.contains(.takesMissReports)
         else { return .plain }
-        if sharesKeys() { return .afterReplies }
         return !isSingle ? .keyByKey : mayHaveToFill() ? .marked : .plain
     }
 }

@@ -179,7 +179,7 @@ extension CoreState {
     package mutating func awaitReport(_ index: ConnectionIndex) -> UInt64 {
         let account = clients.replyAccount(index, base)
         let pending = PendingReply(
-            client: clients.connections[index].socket, ticket: clients.awaitScan(index),
+            client: clients.connections[index].socket, ticket: clients.awaitPlace(index),
             version: clients.connections[index].reply.version)
         control.clientCount += 1
         control.clients[control.clientCount] = ControlState.Client(

@@ -9,7 +9,6 @@ extension CoreState {
     /// Passes a turn's writes to the read copies, the journal and subscribers, before any other core or client can learn of them.
     @inline(__always)
     mutating func prepareMail() {
-        if !ordering.relay.isEmpty { launchRelay() }
         advanceCaching()
         own.publishEffects(base)
         if pubsub.hasWork || !own.shard.events.isEmpty { flushMessages() }

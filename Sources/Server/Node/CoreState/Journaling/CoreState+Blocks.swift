@@ -9,6 +9,14 @@ extension CoreState {
         guard step.hasBlock else { return }
         // With a region's stamps and its transaction's other commands, a divided command is one block.
         if case .divided(let work) = step.work, step.stage.outcome == .done { repeatCommand(of: work, step) }
+        if case .planned(let command, let planning) = step.work, planning.isVerbatim,
+            step.stage.outcome == .done,
+            step.parts.contains(where: \.hasChanged)
+        {
+            let request = step.request
+            own.journaling.spare.repeatCall(base.call(command, request.arguments, of: step))
+            own.moveSpare(to: step, base)
+        }
         guard step.parent == nil else { return }
         own.publishEffects(base)
         if step.block.publish(to: base.node.journal, for: step.audience) { base.noteLastWrite() }
@@ -39,8 +47,16 @@ extension CoreState {
     /// A batch has come back. False unless some replies have to wait for its block; the others are delivered then.
     @inline(never)
     mutating func holdReplies(of batch: HopBatch) -> Bool {
-        guard let block = batch.block.take(), batch.body.requests.contains(where: \.isHeld), !block.isAppended
-        else { return false }
+        guard let block = batch.block.take(), batch.body.requests.contains(where: \.isHeld) else {
+            return false
+        }
+        guard !block.isAppended else {
+            guard !caching.trackers.isEmpty else { return false }
+            // Its invalidations may lie in the inbox, behind fences that are sealed by now.
+            base.office.needsFence = true
+            base.outbox.postInOrder(.replies(batch), to: base.id)
+            return true
+        }
         batch.body.releaseCharges()
         var start = 0
         for end in 0...batch.body.requests.count

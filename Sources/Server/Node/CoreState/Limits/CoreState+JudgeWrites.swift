@@ -87,16 +87,6 @@ extension CoreState {
         return refusal(of: own.pendingWrite(.result, of: command, arguments)).map { own.error(for: $0) }
     }
 
-    /// Before a visit of a relay. All of its results go to the same groups as this member's.
-    mutating func judgeResults(
-        of batch: borrowing RelayBatch, like member: Int, _ terms: inout RelayBatch.Terms
-    ) {
-        terms.refusal = refusalOfResult(of: batch.command(at: member), batch.arguments(at: member))
-        let hasGroups = !own.groupsWritten(by: batch.command(at: member), batch.arguments(at: member)).isEmpty
-        terms.usedBytesMax =
-            own.shard.usedBytes
-            + min(own.memory.unpublishedBytesMax, hasGroups ? own.memory.leastGrowthStepOfGroups : .max)
-    }
 }
 
 extension Call {

@@ -87,7 +87,9 @@ extension CoreState {
         _ requests: Range<Int>, of batch: borrowing RequestBatch, in received: RawSpan, copy: inout ByteBuffer
     ) -> Int? {
         let index = batch.requests[requests.lowerBound].connection
-        guard beginRun(of: index), isPlain, let client = clients.connections[index].memcached else {
+        guard beginRun(of: index), isPlain,
+            let client = clients.connections[index].memcached
+        else {
             return requests.lowerBound
         }
         let ahead = own.shard.lookahead

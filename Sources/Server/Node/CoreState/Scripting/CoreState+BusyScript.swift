@@ -76,7 +76,8 @@ extension CoreState {
     /// In each turn while a script is overdue: answers BUSY to all that waits for keys here. Its place stays in the lock table, empty.
     @inline(never)
     mutating func refuseWaiters() {
-        guard own.locks.hasSteps || exclusive.hasWaiting, let error = base.node.scripting.running.busyError
+        guard own.locks.hasSteps || exclusive.hasWaiting || !own.blocks.held.isEmpty,
+            let error = base.node.scripting.running.busyError
         else {
             return
         }
@@ -91,28 +92,41 @@ extension CoreState {
             switch visitor {
             case .step(let step):
                 guard step.part(of: base.id).state == .waiting else { continue }
-                if !step.clients.contains(where: { isCaller($0, on: step.origin) }) {
-                    refuse(step, with: error)
-                }
+                if !isCaller(step.client.socket, on: step.origin) { refuse(step, with: error) }
             case .request(let batch):
                 if !isCaller(batch.body.requests.first?.asker.client, on: batch.origin) {
                     refuse(batch, with: error)
                 }
             }
         }
+        for case (_, .replies(let batch), _) in own.blocks.held {
+            for index in batch.body.requests.indices {
+                let request = batch.body.requests[index]
+                guard request.isHeld, !request.isServedApart, !request.mayWrite, !request.isRefusalExempt,
+                    let client = request.asker.client, !isCaller(client, on: base.id)
+                else { continue }
+                refuse(heldReadAt: index, of: batch, with: error)
+            }
+        }
         deliverToSelf()
+    }
+
+    /// A read has seen a write whose block awaits the script. Its reply may never leave, and it has changed nothing.
+    private mutating func refuse(heldReadAt index: Int, of batch: HopBatch, with error: String) {
+        own.endPins(of: batch.body.pins(at: index) ?? [], &base)
+        let single = HopBatch(origin: base.id)
+        single.body.take(index, from: &batch.body)
+        for place in single.body.requests.indices { single.body.requests[place].answerCount = 0 }
+        refuseAll(&single.body, with: error)
+        base.outbox.post(.replies(single), to: base.id)
     }
 
     private mutating func refuse(_ step: Step, with error: String) {
         let part = step.part(of: base.id)
         guard step.isRefusable else { return }
         // What has written on another core has to finish.
-        let earlier = step.settle(.isRefused)
-        guard earlier != .runs else { return }
-        part.state = .refused
-        // A relay has one answer.
-        guard earlier == nil || step.work.relay == nil else { return }
-        part.error = error
+        guard step.settle(.isRefused) != .runs else { return }
+        (part.state, part.error) = (.refused, error)
         base.outbox.post(.step(.answer(.busy), step), to: step.origin)
     }
 
@@ -153,16 +167,6 @@ extension HopRequest {
         case .watching, .waitingRead: true
         case .share where writes: true
         default: flags.contains(.replays)
-        }
-    }
-}
-
-extension Step {
-    /// Those who wait for its replies, on its origin.
-    fileprivate var clients: [SocketID] {
-        switch work {
-        case .relay(let relay): relay.askers.map(\.client)
-        default: [client.socket]
         }
     }
 }

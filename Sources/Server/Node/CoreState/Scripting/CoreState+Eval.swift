@@ -31,14 +31,8 @@ extension CoreState {
         let plan = ScriptPlan.choose(facts)
         request.isExclusive = plan.place != .owner
         if facts.isInTransaction || facts.spansCores { exclusive.isNeeded = true }
-        let need: InFlight.Need =
-            plan.goesAlone
-            ? .allReplies
-            : request.mayJoinBlock || request.isReadOnly ? .shard(isOwn: core == base.id) : .locks
-        let steps = declaresKeys ? verdictOfSteps(on: call, of: index) : nil
-        guard way(of: index, for: need, isWrite: !request.isReadOnly, steps: steps) != .wait else {
-            return stopUntilAnswered(index)
-        }
+        let decision = schedule(request, arguments, on: core, by: plan, facts, of: index)
+        guard decision != .wait else { return stopUntilAnswered(index) }
         if plan.place == .exclusiveStep {
             let shards = shardsNeeded(by: call.command, arguments, reach: request.script.reach)
             holder = joinExclusiveStep(index, needing: shards)
@@ -57,15 +51,13 @@ extension CoreState {
             showMonitors(call.command, arguments, in: call.database, from: clients.peerAddress(index))
         }
         if !caching.copies.table.isEmpty { prepareCopies(index, forScript: request, arguments, on: core) }
-        let runsHere =
-            core == base.id && !request.isExclusive && !clients.connections[index].flags.contains(.inWave)
-        if holder != nil || runsHere && mayRunWithoutLock(request, arguments) {
+        let runsHere = decision == .runHere && plan.place != .ownerWithLocks
+        if runsHere {
             holdPushes(of: index)
             defer { releasePushes(of: index) }
             if runScript(consume request, arguments, under: holder, replying: .atOnce) { return .goOn }
             let ticket = clients.awaitPlace(index, for: call)
             scripting.suspended?.request.ticket = ticket
-            leaveChain(index)
         } else {
             if cluster.isOn, request.keyCount > 0, case let slot = Slot.of(key: arguments[3]),
                 cluster.routes.table.served.contains(Int(slot.rawValue))
@@ -75,30 +67,43 @@ extension CoreState {
             request.ticket = clients.awaitPlace(index, for: call)
             request.needsMemory =
                 judgesMemory(of: index) && !request.isReadOnly && !request.script.flags.contains(.allowOOM)
-            send(request, call, to: core, of: index)
+            send(request, call, to: core, decision)
         }
-        guard plan.goesAlone else { return .goOn }
+        guard plan.goesAlone || runsHere else { return .goOn }
         _ = stopUntilAnswered(index)
         return .stopAfter
     }
 
+    /// A script that holds several shards has all its earlier replies, and its connection waits for it. So it needs no permit.
+    private mutating func schedule(
+        _ request: borrowing ScriptRequest, _ arguments: Arguments, on core: CoreID, by plan: ScriptPlan,
+        _ facts: ScriptPlan.Facts, of index: ConnectionIndex
+    ) -> Pipeline.Decision {
+        let isTakenAlong = plan.place == .exclusiveStep && !facts.spansCores && !facts.mayPublish
+        if plan.goesAlone, !isTakenAlong, schedule(index, .allReplies) == .wait { return .wait }
+        guard plan.place == .owner else { return .runHere }
+        let write =
+            request.isReadOnly ? nil : Pipeline.Write(joinsBlock: request.mayJoinBlock, isHeard: isHeard())
+        let decision = schedule(index, .shard(core), write)
+        return decision == .runHere && !mayRunWithoutLock(request, arguments)
+            ? schedule(index, .lockedKey, write) : decision
+    }
+
     private mutating func send(
-        _ request: ScriptRequest, _ call: borrowing Call, to core: CoreID, of index: ConnectionIndex
+        _ request: ScriptRequest, _ call: borrowing Call, to core: CoreID, _ decision: Pipeline.Decision
     ) {
-        if core == base.id, request.mayJoinBlock, !own.locks.marks.isEmpty { enterWave(index) }
-        if !request.mayJoinBlock { leaveChain(index) }
-        if request.isExclusive {
-            launch(holdShards(for: (request, RequestCopy(call.arguments)), on: core, shards: .all))
-        } else if core == base.id, !clients.connections[index].flags.contains(.inWave) {
-            leaveChain(index)
-            runLocalScript(request, call.arguments, replying: .later)
-        } else {
+        // Its messages may be delivered while it runs, and must not pass the events of this core's earlier writes.
+        if request.script.mayPublish, !own.shard.events.isEmpty { flushMessages() }
+        if case .send(let permit) = decision {
             if core != base.id { base.statistics.counters.hops &+= 1 }
-            let lane = lane(to: core, of: index)
+            let lane = base.outbox.lane(to: core, permit)
             // The recipient works off fenced mail in one go anyway.
             base.outbox.request(call, request, in: lane, sharesBatch: base.office.needsFence)
             // It may have to wait for the block of its batch, which must then await no request behind it.
             if !request.mayJoinBlock, !base.isInCluster { base.outbox.seal(lane) }
+        } else {
+            assert(request.isExclusive, "a script for one shard runs at once or travels")
+            launch(holdShards(for: (request, RequestCopy(call.arguments)), on: core, shards: .all))
         }
     }
 
@@ -231,7 +236,7 @@ extension CoreState {
         }
         let isInTransaction = call.flags.contains(.holdsKeys)
         let admission = admit(demand)
-        if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index, before: admission) { return waiting }
         switch admission {
         case .admitted: return nil
         // Its first write to a full group is refused, if it gets there.

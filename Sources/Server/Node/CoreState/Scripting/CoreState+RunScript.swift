@@ -78,7 +78,8 @@ extension CoreState {
         guard passesMarks ? own.locks.hasSteps : !own.locks.isIdle else { return true }
         // A core runs one script at a time, and a step that has kept only its keys may have more to run.
         guard request.script.reach == .declared, request.keyCount > 0, scripting.suspended == nil,
-            scripting.narrowed?.state != .holding
+            scripting.narrowed?.state != .holding,
+            request.isReadOnly || !own.locks.mustQueue(LockKey(writesOf: request.caller, on: request.origin))
         else { return false }
         for index in 3..<(3 + request.keyCount) {
             let key = LockKey(hash: own.shard.hash(arguments[index]).rawValue)
@@ -323,7 +324,7 @@ extension CoreState {
         }
         if let block = run.block {
             own.endCollecting(for: block, base)
-            if let step = run.holder?.step { block.add(step.block) }
+            if let step = run.holder?.step { block.add(step.block, from: own.sourceOfRecords([], base)) }
             own.endStay(in: block)
         }
         if run.holder === scripting.stepHolder, let step = run.holder?.step {

@@ -28,9 +28,17 @@ package final class StepTask: Sendable {
 extension CoreState {
     /// Begins a step for one command. More of them may follow at once: all shards see them in their order.
     mutating func beginStep(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile,
-        _ verdict: Dependencies.Verdict
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _: Pipeline.Permit
     ) {
+        let step = makeStep(index, call, profile)
+        if step.parent == nil, clients.replyAccount(index, base) == nil { ordering.keepRecent(step) }
+        launch(step)
+    }
+
+    /// Takes the place of its reply.
+    mutating func makeStep(
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
+    ) -> Step {
         let account = clients.replyAccount(index, base)
         let client = (
             clients.connections[index].socket, clients.awaitPlace(index, for: call),
@@ -42,21 +50,7 @@ extension CoreState {
             : makeStep(dividing: call, profile, for: client, account: account)
         (step.time, step.needsMemory) = (call.time, mayOutgrowLimit(index, call))
         if call.flags.contains(.holdsKeys) { step.parent = clients.connections[index].heldLocks?.step }
-        if account == nil, step.parent == nil { ordering.keepRecent(step) }
-        if hasShards(index, for: call, profile) {
-            let mayMoveData = profile.route == .multiKey && step.isWrite && step.parts.count > 1
-            guard mayMoveData, movesTooMuchForLoans(call) else {
-                let first = own.shard.events.count
-                runOnLoans(step)
-                if own.shard.events.count > first + 1 { own.shard.events.sort(from: first, asIn: call) }
-                return
-            }
-            // The transaction's later commands must not overtake this one.
-            exclusive.activeClientHasShards = false
-        }
-        withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: client.1, $0.base) }
-        let needsAllKeys = profile.isForEveryShard || call.command.readsUndeclaredKeys(call.arguments)
-        if verdict == .now, !needsAllKeys { send(step) } else { launch(step) }
+        return step
     }
 
     private mutating func makeStep(
@@ -72,52 +66,6 @@ extension CoreState {
             parts: parts, isWrite: profile.flags.contains(.write), origin: base.id, at: call.now,
             answering: client
         )
-    }
-
-    /// Adds a command to the open `RelayBatch`, or returns false.
-    mutating func joinRelay(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile
-    ) -> Bool {
-        guard profile.route == .multiKey, base.sharesSteps, !call.flags.contains(.holdsKeys) else {
-            return false
-        }
-        var (result, groups): (Int?, [Int]) = (nil, [])
-        if mayOutgrowLimit(index, call) {
-            let grown = call.command.grownKeyIndices(in: call.arguments)
-            result = grown.first
-            groups = own.memory.groups.limitedGroups(of: grown, in: call.arguments, on: own.shard)
-        }
-        // The results of a batch are judged alike.
-        if result != nil, ordering.relay.groups ?? groups != groups { launchRelay() }
-        let (version, width) = (clients.connections[index].reply.version, base.stripeWidth)
-        while !ordering.relay.append(
-            call, version: version, on: own.shard, coreCount: base.coreCount, stripeWidth: width)
-        {
-            guard !ordering.relay.isEmpty else { return false }
-            launchRelay()
-        }
-        if !ordering.relay.isEmpty { base.statistics.counters.multiShardCalls += 1 }
-        if let result {
-            ordering.relay.judgeLast(
-                on: base.owner(of: call.arguments[result]), in: call.databaseOfResult, groups: groups)
-        }
-        if let account = clients.replyAccount(index, base) { ordering.relay.chargeLast(to: account) }
-        let ticket = clients.awaitPlace(index, for: call)
-        ordering.relay.noteAsker(clients.connections[index].socket, ticket: ticket)
-        withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, ticket: ticket, $0.base) }
-        if profile.flags.contains(.write) { base.node.multiWrites.begin(on: base.id) }
-        return true
-    }
-
-    /// At the end of the turn, and before a step that may depend on it.
-    @inline(never)
-    mutating func launchRelay() {
-        guard let relay = ordering.relay.take() else { return }
-        let parts = relay.cores.map { Part(core: $0, keyIndices: []) }
-        send(
-            Step(
-                .relay(relay), flags: ordering.relay.isReplayed ? .replays : [], parts: parts,
-                isWrite: relay.batch.isWrite, origin: base.id, at: base.now))
     }
 
     var allShards: [Part] { (0..<base.coreCount).map { Part(core: CoreID($0)) } }
@@ -163,14 +111,8 @@ extension CoreState {
     }
 
     /// Sends a step on its way, behind all that this core has begun.
+    /// - Parameter isDirect: it involves one shard only, and takes its place there like a hop, or at once.
     package mutating func launch(_ step: Step, isDirect: Bool = false) {
-        launchRelay()
-        send(step, isDirect: isDirect)
-    }
-
-    /// Sends a step on its way, ahead of the relay that is still open.
-    /// - Parameter isDirect: it involves one shard only, and need not stay behind steps that involve more.
-    mutating func send(_ step: Step, isDirect: Bool = false) {
         base.statistics.counters.multiShardCalls += 1
         if step.isWrite { base.node.multiWrites.begin(on: base.id) }
         // Here it takes its place at once: before the connection's next request is looked at.

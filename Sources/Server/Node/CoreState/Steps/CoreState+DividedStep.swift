@@ -18,7 +18,7 @@ extension CoreState {
         if byteCount > ShardOwner.waveBytesMax {
             ordering.waves[number].copies.outside = RequestBytes(ByteBuffer(call.arguments.bytes))
         }
-        divide(call, profile, for: client, account: account, way: .alone)
+        divide(call, profile, for: client, account: account, nil)
         let parts = base.outbox.takeStepParts()
         var work = DividedWork(
             command: StepCommand(call, profile), number: ordering.waves.close(isStep: true),
@@ -46,8 +46,7 @@ extension CoreState {
             ? base.clock.stop(at: step.time)
             : base.clock.stop(at: step.flags.contains(.replays) ? base.now : step.now(of: part))
         batch.body.lateMillisOfShares = step.isDoneInFirstPhase ? 0 : step.time.lateMillis
-        // A command may run on a borrowed shard.
-        batch.body.mayPin = work.command == nil
+        batch.body.mayPin = true
         let isLeftToOrigin = work.isVerbatim && own.effects.isOn && !part.audience.isEmpty
         let (changes, author) = (own.shard.changes, own.shard.observation.author)
         if isLeftToOrigin { own.effects.isOn = false }

@@ -18,7 +18,6 @@ extension CoreState {
         case .hold(let hold):
             if let transaction = hold.transaction, isAborted(transaction) { return .aborted }
         case .task(let task, _): if phase == .first { performTask(StepTask.of(task).body) }
-        case .relay: preconditionFailure("a relay has visits, not phases")
         }
         return .done
     }
@@ -81,9 +80,16 @@ extension CoreState {
         _ phase: Phase, _ part: Part, _ command: StepCommand, _ planning: Planning, of step: Step
     ) -> Outcome {
         let request = step.request
-        let whole = base.call(command, request.arguments, of: step)
+        let whole = base.call(command, request.arguments, of: step, at: step.now(of: part))
+        // Whoever repeats a write sees expired keys, so each one that it finds is removed, even during a pause.
+        let (keepsExpired, changes) = (own.shard.keepsExpired, own.shard.changes)
+        if step.isWrite, own.effects.isOn { own.shard.keepsExpired = false }
+        defer {
+            own.shard.keepsExpired = keepsExpired
+            if phase != .first, phase != .read, own.shard.changes != changes { part.hasChanged = true }
+        }
         switch phase {
-        case .first where !step.isTimed: return .needsTime
+        case .first where !step.isTimed && !(part.hasFenceTime && command.readsAtOnce): return .needsTime
         case .first, .read:
             let keys =
                 part.keyIndices
@@ -92,7 +98,7 @@ extension CoreState {
             part.images = planning.plan.read(
                 whole, keys: keys, replyRoom: room, on: &own.shard, effects: &own.effects)
         case .store:
-            guard command.id.isRename, !lending.isHolding else { return storeWrites(part, of: whole, step) }
+            guard command.id.isRename else { return storeWrites(part, of: whole, step) }
             let before = own.shard.usedBytes
             let move = GroupMove(from: request.arguments[1], to: request.arguments[2], on: own.shard)
             let outcome = storeWrites(part, of: whole, step)
@@ -108,27 +114,36 @@ extension CoreState {
             for write in part.writes {
                 guard case .remove = write.change else { continue }
                 let changes = own.shard.changes
-                _ = MultiKey.apply(write, of: whole, on: &own.shard, effects: &own.effects)
+                _ = apply(write, of: whole, step)
                 // The other half of a RENAME has been counted where it was stored.
                 if command.id.isRename, own.shard.changes != changes { own.shard.joinChanges() }
             }
             // Before the origin hears of it: from then on what has moved counts where it is.
-            if wasStored, base.tuning.maxMemory > 0, part.core == base.id { own.memory.publish(own.shard) }
+            if wasStored, base.tuning.maxMemory > 0 { own.memory.publish(own.shard) }
             if !step.groupMoveEndings.isEmpty { own.memory.reviewChangedGroups(on: &own.shard) }
         case .undo: own.undoStores(part, of: whole)
         }
         return .done
     }
 
+    /// False if there is no room.
+    private mutating func apply(_ write: KeyWrite, of call: borrowing Call, _ step: Step) -> Bool {
+        guard case .planned(_, let planning) = step.work, planning.isVerbatim else {
+            return MultiKey.apply(write, of: call, on: &own.shard, effects: &own.effects)
+        }
+        var unread = EffectLog()
+        return MultiKey.apply(write, of: call, on: &own.shard, effects: &unread)
+    }
+
     /// Stores what was decided for this shard. Where there is no room for something, nothing of it stays.
     private mutating func storeWrites(_ part: Part, of call: borrowing Call, _ step: Step) -> Outcome {
         part.stores = 0
-        let isJudged = step.needsMemory && part.hasResult && !lending.isHolding
+        let isJudged = step.needsMemory && part.hasResult
         if isJudged { part.refusal = refusalOfResult(of: call.command, call.arguments) }
         guard part.refusal == nil else { return .noRoom }
         for write in part.writes {
             guard case .store = write.change else { continue }
-            guard MultiKey.apply(write, of: call, on: &own.shard, effects: &own.effects) else {
+            guard apply(write, of: call, step) else {
                 own.undoStores(part, of: call)
                 return .noRoom
             }
@@ -146,15 +161,18 @@ extension CoreState {
         guard case .planned(let command, let planning) = step.work else {
             preconditionFailure("only a planned command is decided")
         }
-        let images = step.parts.flatMap(\.images).sorted { $0.index < $1.index }.map(\.image)
-        for part in step.parts { part.images = [] }
-        var reply = ReplyWriter(version: step.client.version)
+        let images = Plan.merge(step.parts.map { exchange(&$0.images, with: []) })
+        var reply = ordering.borrowWriter(version: step.client.version)
+        defer { ordering.giveBack(&reply) }
         let (request, charge) = (step.request, step.parts[0].charge)
         charge?.account.limit(&reply)
-        guard
-            let writes = planning.plan.decide(
-                base.call(command, request.arguments, of: step), images, reply: &reply)
-        else { return nil }
+        let call = base.call(command, request.arguments, of: step)
+        guard let writes = planning.plan.decide(call, images, reply: &reply) else { return nil }
+        // A region and a node that copies keys follow them one by one.
+        planning.isVerbatim =
+            step.hasBlock && call.isRecordedVerbatim
+            && step.audience.isDisjoint(with: [.migration, .regions])
+            && !base.conditions.contains(.region)
         charge?.account.dropIfOverLimit(&reply)
         charge?.add(reply.buffer.count)
         (planning.reply, planning.wait) = (reply.buffer.bytes.copied(), reply.takeWait())
@@ -173,18 +191,6 @@ extension CoreState {
         switch step.work {
         case .task(let task, _): return StepTask.of(task).finish(&self)
         case .hold: preconditionFailure("what runs under a hold replies by itself")
-        case .relay(let relay):
-            relay.releaseCharges()
-            guard let error = step.busyError else {
-                if relay.batch.hasJudgedResults(on: 0) || relay.batch.hasJudgedResults(on: 1) {
-                    let window = step.resultWindow
-                    for asker in relay.askers { clients.openResultWindow(of: asker.client, to: window) }
-                }
-                replyToMembers(of: relay.batch, relay.askers)
-                return ordering.relay.recycle(relay)
-            }
-            // A side may still have it in its queues, so it is not reused.
-            return refuseMembers(of: relay, with: error)
         case .divided(let work): return answer(work, of: step)
         case .applying(let phase): return conclude(phase, step)
         case .planned(let command, let planning):
@@ -220,32 +226,4 @@ extension CoreState {
         return true
     }
 
-    private mutating func refuseMembers(of relay: RelayWork, with error: String) {
-        for (index, asker) in relay.askers.enumerated() {
-            let command = relay.batch.command(at: index)
-            if base.commands.profile(of: command).flags.contains(.write) {
-                base.node.multiWrites.end(on: base.id)
-            }
-            refuseWaiting(command, of: asker.client, ticket: asker.ticket, with: error)
-        }
-    }
-
-    private mutating func replyToMembers(
-        of batch: borrowing RelayBatch, _ askers: [(client: ClientID, ticket: UInt32)]
-    ) {
-        for (index, (client, ticket)) in askers.enumerated() {
-            let (command, cycles, reply) = (
-                batch.command(at: index), batch.cycles(at: index), batch.reply(at: index)
-            )
-            if base.commands.profile(of: command).flags.contains(.write) {
-                base.node.multiWrites.end(on: base.id)
-                noteWrite(of: client)
-            }
-            base.noteShared(StatIndex(command), cycles: cycles, reply: reply)
-            noteDone(cycles, command, batch.arguments(at: index), reply.byteCount, of: client)
-            let blocked = batch.wait(at: index).map { ($0, RequestCopy(batch.arguments(at: index))) }
-            if blocked != nil { base.takeBackCall(of: command) }
-            fulfil(client, ticket: ticket, with: reply, or: blocked)
-        }
-    }
 }

@@ -10,14 +10,7 @@ extension CoreState {
             base.outbox.post(.step(.answer(.done), step), to: step.origin)
         case .run(let phase): run(phase, of: step)
         case .answer(let outcome): follow(answer: outcome, of: step)
-        case .release:
-            let part = step.part(of: base.id)
-            // The other side of a relay has refused, while this one still waits.
-            if part.state == .waiting { part.state = .refused }
-            if part.state != .refused { release(step) }
-        case .ready, .visit:
-            if case .ready = message { noteReady(step) } else { visit(step) }
-            if step.part(of: base.id).isLast { release(step) }
+        case .release: if step.part(of: base.id).state != .refused { release(step) }
         }
     }
 
@@ -27,6 +20,7 @@ extension CoreState {
         var outcome = answer
         if step.stage.awaitsLastLock {
             for part in step.parts { step.audience.formUnion(part.audience) }
+            step.isTracked = step.parts.contains(where: \.isTracked)
             if case .task(let task, _) = step.work { StepTask.of(task).whileHeld(&self) }
             base.settleTime(of: step)
             // Some time may have passed since the first core looked at what is watched there.
@@ -40,19 +34,44 @@ extension CoreState {
     private mutating func follow(_ next: Stage.Next, of step: Step) {
         switch next {
         case .wait: break
-        case .run(let phase): base.tell(step, .run(phase))
+        case .run(let phase): begin(phase, of: step)
         case .decide: follow(step.handle(.decided(writers: decide(step)), on: base.id), of: step)
         case .hold: if let hold = step.work.heldLocks { begin(hold, of: step) } else { reply(to: step) }
         case .reply, .replyAndRelease:
             finish(step)
-            let isRefusedRelay = step.stage.outcome == .busy && step.work.relay != nil
-            if next == .replyAndRelease || step.hasBlock || isRefusedRelay { base.tell(step, .release) }
+            if next == .replyAndRelease || step.releasesTogether { base.tell(step, .release) }
         case .release: base.tell(step, .release)
         }
     }
 
+    /// Sends a phase to the parts that have something to do in it, and answers for the others.
+    private mutating func begin(_ phase: Phase, of step: Step) {
+        // Under a memory limit, the destination of a RENAME counts what has moved in a phase of its own.
+        guard case .planned(let command, _) = step.work, phase != .read,
+            !command.id.isRename || base.tuning.maxMemory == 0 && !own.memory.groups.isInUse
+                || step.parts.contains(where: \.hasLeft)
+        else {
+            return base.tell(step, .run(phase))
+        }
+        let isOnlyStore = phase == .store && step.parts.count(where: \.hasResult) == 1
+        var idleCount = 0
+        for part in step.parts {
+            if part.hasLeft || part.isIdle(in: phase) {
+                idleCount += 1
+                guard phase == .apply, !part.hasLeft, !step.releasesTogether else { continue }
+                base.outbox.post(.step(.release, step), to: part.core)
+            } else {
+                // No other part can fail, so this one will have nothing to take back.
+                part.hasLeft = isOnlyStore && !step.releasesTogether && !part.hasRemovals
+                base.outbox.post(.step(.run(phase), step), to: part.core)
+            }
+        }
+        for _ in 0..<idleCount { follow(step.handle(.answered(.done), on: base.id), of: step) }
+    }
+
     /// All parts are done.
     mutating func finish(_ step: Step) {
+
         publishBlock(of: step)
         if step.isWrite {
             base.node.multiWrites.end(on: base.id)
@@ -89,7 +108,7 @@ extension CoreState {
         part.place = place
         guard holds, !own.awaitsMarks(step, base) else { return }
         arrive(step)
-        if step.dependence == .alone || part.isLast { release(step) }
+        if step.dependence == .alone { release(step) }
     }
 
     /// The step has got its keys here.
@@ -98,7 +117,6 @@ extension CoreState {
         precondition(part.state == .waiting, "a part gets its keys once")
         part.state = .holding
         base.readClock(for: part, of: step)
-        if case .relay = step.work { return announceSide(of: step) }
         own.joinBlock(of: step, part)
         run(.first, of: step)
     }
@@ -113,7 +131,7 @@ extension CoreState {
         part.cycles &+= Cycles.now() &- began
         own.endAttribution()
         base.outbox.post(.step(.answer(outcome), step), to: step.origin)
-        if phase == .apply || phase == .undo, !step.hasBlock { release(step) }
+        if part.hasLeft || (phase == .apply || phase == .undo) && !step.releasesTogether { release(step) }
     }
 
     /// Frees the step's keys here, and serves those who have waited for them.
@@ -129,7 +147,6 @@ extension CoreState {
             base.expiryPins.end(part.expiryPin.take())
             own.keepStores(of: part, step, base)
             guard let place = part.place.take() else { continue }
-            if case .relay = step.work { own.recordExpired(of: part, base) }
             if own.locks.keys(of: place) == nil {
                 // Both have waited, and the next step may take the whole shard again.
                 if own.effects.isOn { own.expireBetweenSteps(base) }
@@ -149,7 +166,7 @@ extension CoreState {
             case .step(let next):
                 own.locks.setUnused(false, next.part(of: base.id).place)
                 arrive(next)
-                if next.dependence == .alone || next.part(of: base.id).isLast { ended.append(next) }
+                if next.dependence == .alone { ended.append(next) }
             case .request(let batch): serveWaiting(batch)
             }
         }
@@ -169,79 +186,4 @@ extension CoreState {
         for step in ended { release(step) }
     }
 
-    // MARK: A relay, whose sides need no origin between their phases
-
-    private mutating func announceSide(of step: Step) {
-        // The other side may start at once. So this core's earlier writes must be in the journal, and its invalidations on their way.
-        own.publishEffects(base)
-        if !own.isUnobserved(base), let other = step.parts.first(where: { $0.core != base.id }) {
-            base.outbox.post(.step(.ready, step), to: other.core)
-        } else if base.clock.now < base.clock.present {
-            // It can catch up with the present only when the envelope that has brought it is done.
-            base.outbox.post(.step(.ready, step), to: base.id)
-        } else {
-            noteReady(step)
-        }
-    }
-
-    /// One side holds its keys. The batch starts on the core that learns of the last.
-    private mutating func noteReady(_ step: Step) {
-        guard
-            step.work.relay?.readySides.add(1, ordering: .acquiringAndReleasing).newValue == step.parts.count
-        else { return }
-        base.settleTime(of: step)
-        visit(step)
-    }
-
-    /// Runs what the batch can do here, and sends it on. The caller releases the keys if the part `isLast`.
-    private mutating func visit(_ step: Step) {
-        guard let relay = step.work.relay else {
-            preconditionFailure("only a relay travels between its shards")
-        }
-        let side = step.parts[0].core == base.id ? 0 : 1
-        let part = step.parts[side]
-        precondition(part.state == .holding, "a relay runs where it holds its keys")
-        let groupMoveEndings = exchange(&step.groupMoveEndings, with: [])
-        var next = RelayBatch.Next.serveWaiters
-        while next == .serveWaiters || next == .makeRoom {
-            if next == .serveWaiters { own.recordExpired(of: part, base) }
-            var terms = RelayBatch.Terms(
-                side: side, mayLeave: own.isUnobserved(base), cyclesMax: base.tuning.milliCycles)
-            if relay.batch.hasJudgedResults(on: side) {
-                noteSituation(
-                    "a relay on a full node must keep its keys",
-                    if: own.isOverMemory(base) && !relay.batch.mayLoseKeys(on: side))
-                // Between two members the batch's keys may be evicted too, since they may be all there are.
-                own.locks.setUnused(own.isOverMemory(base) && relay.batch.mayLoseKeys(on: side), part.place)
-                defer { own.locks.setUnused(false, part.place) }
-                judgeResults(of: relay.batch, like: relay.lastResults[side].member, &terms)
-            }
-            chooseExpiryView(for: step.flags)
-            next = relay.batch.visit(
-                terms, on: &own.shard, effects: &own.effects, spare: &own.journaling.spare, clock: Cycles.now)
-            let moved = relay.batch.takeMovedBytes()
-            own.noteMove(of: moved.stored)
-            if moved.removed > 0, base.tuning.maxMemory > 0 { own.memory.publish(own.shard) }
-            if moved.removed > 0 { base.node.memory.endMove(of: moved.removed) }
-            while let move = relay.batch.takeGroupMove() {
-                step.groupMoveEndings.append(own.memory.beginMove(move))
-            }
-            if next == .serveWaiters { serveDeferredWaiters(after: step) }
-        }
-        if !groupMoveEndings.isEmpty {
-            own.memory.reviewChangedGroups(on: &own.shard)
-            for end in groupMoveEndings { end() }
-        }
-        if relay.batch.hasJudgedResults(on: side) {
-            part.resultWindow = own.resultWindow(after: relay.lastResults[side], of: relay.batch)
-        }
-        // This core's notifications must reach a third core before the reply does.
-        if base.coreCount > 2, !own.isUnobserved(base) { base.requestFence() }
-        part.isLast = next != .travel
-        guard next == .finish else {
-            return base.outbox.post(.step(.visit, step), to: step.parts[1 - side].core)
-        }
-        base.tell(step, .release)
-        base.outbox.post(.step(.answer(.done), step), to: step.origin)
-    }
 }

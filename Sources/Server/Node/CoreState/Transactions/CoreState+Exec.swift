@@ -17,14 +17,13 @@ extension CoreState {
             if clients.connections[index].flags.contains(.closing) { return .stopAfter }
         }
         let staysHere = clients.hasLostPermissions(index, for: transaction, base)
-        let ordersEvents =
-            transaction.writes && announcesWrites && transaction.soleCore == nil && base.mayLendShard
-            && !clients.isPrimaryLink(index)
-        let isDivided = !staysHere && !ordersEvents && isDivisible(transaction)
-        let start = isDivided ? start(of: transaction, index) : nil
-        guard start != nil || !isDivided && way(of: index, for: .allReplies) == .here else {
-            return stopUntilAnswered(index)
-        }
+        let ordersEvents = transaction.writes && isHeard() && transaction.soleCore == nil && base.mayLendShard
+        let isDivisible = !staysHere && !ordersEvents && isDivisible(transaction)
+        let borrowed = staysHere || !lending.isHolding ? nil : shardsOnLoan(for: transaction, of: index)
+        let decision =
+            !isDivisible
+            ? schedule(index, .allReplies) : borrowed == nil ? schedule(transaction, of: index) : .runHere
+        guard decision != .wait else { return stopUntilAnswered(index) }
         if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
         if !clients.isPrimaryLink(index), let progress = admit(index, transaction) { return progress }
         if transaction.changesNode, !isChangingNode(index) { return beginNodeChange(index, transaction) }
@@ -33,8 +32,9 @@ extension CoreState {
         {
             return progress
         }
+        if let borrowed { return execInPlace(index, transaction, on: borrowed, areHere: true) }
         let facts = ExecPlan.Facts(
-            isDivisible: isDivided, runsScripts: transaction.runsScripts,
+            isDivisible: isDivisible, runsScripts: transaction.runsScripts,
             needsChecks: staysHere || transaction.changesNode,
             isFromPrimary: clients.isPrimaryLink(index), isLong: transaction.count >= max(16, base.coreCount))
         switch ExecPlan.choose(facts) {
@@ -47,8 +47,7 @@ extension CoreState {
             else { return nil }
             return execInPlace(index, transaction, on: shards)
         case .divided:
-            guard let start else { preconditionFailure("only a divisible transaction is divided") }
-            execDivided(index, transaction, start)
+            execDivided(index, transaction, decision)
             return .goOn
         }
     }
@@ -78,7 +77,7 @@ extension CoreState {
         noteSituation(
             "a group is full at EXEC", if: own.shard.isGroupStrained && demand.write?.groups.isEmpty == false)
         let admission = admit(demand)
-        if clients.dependsOnEarlierRequests(admission, of: index, base) { return stopUntilAnswered(index) }
+        if let waiting = waitForReplies(index, before: admission) { return waiting }
         transaction.lacksMemory =
             if case .lacksMemory(let refusal) = admission { refusal.limit == .all } else { false }
         // A script without a shebang line runs on a full node, and is refused only when it adds data.
@@ -209,7 +208,7 @@ extension CoreState {
         let isAnswered = clients.connections[index].order.isEmpty
         guard
             isAnswered
-                || clients.connections[index].flags.isDisjoint(with: .hasDependencies)
+                || clients.connections[index].pipeline.keepsOrderOfMail
                     && hold.step?.hasBlock != true
         else {
             _ = stopUntilAnswered(index)

@@ -15,38 +15,35 @@ extension CoreState {
             || own.mayDivideWrite(of: transaction.commands.body.requests.byteCount, storesValues: true, base)
     }
 
-    /// How a divisible transaction leaves, and what its connection's steps mean for it. Nil if it has to wait.
-    mutating func start(of transaction: Transaction, _ index: ConnectionIndex) -> DividedStart? {
-        let (flags, sole) = (clients.connections[index].flags, transaction.soleCore)
-        var steps = Dependencies.Verdict.now
-        if flags.contains(.hasDependencies) {
-            var keys = own.borrowKeys()
-            own.listKeys(of: transaction, in: &keys, base)
-            steps = clients.verdict(on: transaction.wantsAllKeys ? nil : keys, of: index, base)
-            own.giveBack(&keys)
+    /// Works out what a divisible transaction needs.
+    mutating func schedule(_ transaction: Transaction, of index: ConnectionIndex) -> Pipeline.Decision {
+        let fitsWave = fitsWave(transaction, of: index)
+        let write = transaction.mayWrite ? Pipeline.Write(joinsBlock: fitsWave, isHeard: isHeard()) : nil
+        if let sole = transaction.soleCore {
+            let decision = schedule(index, .shard(sole), write)
+            return decision == .runHere && own.mustWait(transaction, base)
+                ? schedule(index, .lockedKey, write) : decision
         }
-        let fitsWave =
-            sole == nil
-            ? transaction.commands.body.requests.byteCount <= ShardOwner.waveBytesMax && !transaction.canAbort
-                && (!transaction.writes || dividesWrites)
-            : base.coreCount > 1 && clients.replyAccount(index, base) == nil && transaction.fitsBatch
-        let isHere = sole == base.id && !flags.contains(.inWave) && steps == .now
         // No shard can refuse its share, so this core must see what the earlier requests have stored.
-        let need: InFlight.Need =
-            sole == nil
-                && (flags.contains(.awaitsWatch) || transaction.mayOutgrowRequests && judgesMemory(of: index))
-                && !clients.connections[index].order.isEmpty
-            ? .allReplies : isHere ? .shard(isOwn: true) : fitsWave ? .shares : .locks
-        let way = way(
-            of: index, for: need, isWrite: transaction.mayWrite, steps: steps,
-            followsSteps: base.tuning.ordersMultiShardCalls)
-        return way == .wait ? nil : (way, fitsWave, steps == .behindSteps)
+        let needsReplies =
+            clients.connections[index].flags.contains(.awaitsWatch)
+            || transaction.mayOutgrowRequests && judgesMemory(of: index)
+        return needsReplies && !clients.connections[index].order.isEmpty
+            ? schedule(index, .allReplies) : schedule(index, fitsWave ? .shares : .locks, write)
     }
 
-    typealias DividedStart = (way: InFlight.Way, fitsWave: Bool, isBehindSteps: Bool)
+    /// The shares of a wave count their TTLs from its fence, however long one of them waits. A step counts from when it has all its keys.
+    private mutating func fitsWave(_ transaction: Transaction, of index: ConnectionIndex) -> Bool {
+        guard transaction.soleCore == nil else {
+            return base.coreCount > 1 && clients.replyAccount(index, base) == nil && transaction.fitsBatch
+        }
+        return transaction.commands.body.requests.byteCount <= ShardOwner.waveBytesMax
+            && !transaction.canAbort
+            && !transaction.setsShortTTL && (!transaction.writes || dividesWrites)
+    }
 
     mutating func execDivided(
-        _ index: ConnectionIndex, _ transaction: Transaction, _ start: DividedStart
+        _ index: ConnectionIndex, _ transaction: Transaction, _ decision: Pipeline.Decision
     ) {
         if clients.connections[index].flags.contains(.tracking) {
             beginTrackedExec(index, &transaction.commands.body)
@@ -56,40 +53,28 @@ extension CoreState {
         notePlace(index, sole ?? base.id, isWrite: transaction.writes)
         clients.connections[index].lastCommand = StatIndex(.exec)
         let account = clients.replyAccount(index, base)?.forTransaction()
-        let runsHere = start.way == .here
-        if runsHere, !own.mustWait(transaction, base) {
+        guard case .send(let permit) = decision else {
+            assert(decision == .runHere && sole == base.id, "a transaction that has to wait is not admitted")
             executeHere(transaction, index, account)
             return enforceLimits(index)
         }
-        // A step with one owner takes its place there like a hop, unless it has to stay behind others.
-        guard transaction.routing.check == nil,
-            start.way == .inWave || runsHere && start.fitsWave && !own.locks.marks.isEmpty
-        else {
-            let isDirect = runsHere || sole != nil && sole != base.id && !start.isBehindSteps
-            return launchAlone(index, transaction, account, isDirect: isDirect)
+        guard fitsWave(transaction, of: index) else {
+            return launchAlone(index, transaction, account, permit)
         }
-        if start.isBehindSteps { followSteps(index) }
         if let sole {
-            hop(index, transaction, to: sole, in: runsHere ? ownLane() : lane(to: sole, of: index))
-            if runsHere { enterWave(index) }
+            hop(index, transaction, to: sole, in: base.outbox.lane(to: sole, permit))
         } else {
-            divide(index, transaction, account, isStep: false)
+            divide(index, transaction, account, permit)
         }
         base.outbox.recycle(transaction.commands)
     }
 
-    /// Sends a transaction as a step of its own.
-    /// - Parameter isDirect: it has one core, and takes its place there like a hop.
+    /// Sends a transaction as a step of its own. One for another core takes its place there like a hop.
     private mutating func launchAlone(
-        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isDirect: Bool
+        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?,
+        _ permit: Pipeline.Permit
     ) {
-        leaveChain(index)
-        if !isDirect {
-            var keys = own.borrowKeys()
-            own.listKeys(of: transaction, in: &keys, base)
-            clients.noteStep(of: index, on: transaction.wantsAllKeys ? nil : keys, base)
-            own.giveBack(&keys)
-        }
+        let isDirect = transaction.soleCore.map { $0 != base.id } ?? false
         if let sole = transaction.soleCore {
             let (exec, count, lane) = (
                 execRequest(index, transaction), transaction.count, base.outbox.stepLane(of: sole)
@@ -97,13 +82,13 @@ extension CoreState {
             base.outbox[lane].adopt(exec: exec, &transaction.commands.body)
             base.outbox[lane].charge(last: count, to: account)
         } else {
-            divide(index, transaction, account, isStep: true)
+            divide(index, transaction, account, nil)
             for watch in transaction.watched.watches { _ = base.outbox.stepLane(of: watch.core) }
         }
         base.outbox.recycle(transaction.commands)
         let work = DividedWork(
             transaction: transaction.canAbort ? transaction : nil, number: ordering.waves.close(isStep: true),
-            awaitsAllLocks: transaction.canAbort
+            awaitsAllLocks: transaction.canAbort || transaction.setsShortTTL
                 || !transaction.isReplayed && !base.node.scripting.running.isEmpty)
         let step = Step(
             .divided(work), flags: transaction.isReplayed ? .replays : [], parts: base.outbox.takeStepParts(),
@@ -187,6 +172,7 @@ extension CoreState {
             executeAsOne(at: time) { state in
                 for index in queued {
                     let (request, start) = (body.requests[index], body.replies.buffer.count)
+                    if exec.asker.isShare { state.own.beginRecords(of: request.number) }
                     state.serveOne(at: index, &body, of: origin)
                     guard exec.asker.isShare, !request.asker.isShare else { continue }
                     state.own.answerLengths.append(body.replies.buffer.count - start)

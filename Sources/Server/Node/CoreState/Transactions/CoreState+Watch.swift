@@ -10,28 +10,25 @@ extension CoreState {
             clients.connections[connection].reply.error(Refusal.watchInside)
             return .goOn
         }
-        if cluster.isOn, case .checkedCore(let owner) = cluster.target {
-            return watch(connection, call, checkedBy: owner)
-        }
+        var checker: CoreID?
+        if cluster.isOn, case .checkedCore(let owner) = cluster.target { checker = owner }
+        if checker != nil, usesLoans(connection) { leaveLoan() }
         // What it has written before may still wait for a lock.
         let isBehind = !clients.connections[connection].order.isEmpty
-        if isBehind {
-            let keys = (1..<call.arguments.count).map {
-                LockKey(hash: own.shard.hash(call.arguments[$0]).rawValue)
-            }
-            let isOwn = (1..<call.arguments.count).contains { base.owner(of: call.arguments[$0]) == base.id }
-            let steps =
-                own.locks.mustQueue(keys) ? .behindSteps : clients.verdict(on: keys, of: connection, base)
-            guard way(of: connection, for: .watch(isOwn: isOwn), steps: steps) != .wait else {
-                return stopUntilAnswered(connection)
-            }
-        }
-        beginWatches(connection, call, isBehind: isBehind)
+        let hasOwnKey =
+            isBehind && (1..<call.arguments.count).contains { base.owner(of: call.arguments[$0]) == base.id }
+        let decision = schedule(
+            connection, .watch(hasOwnKey: hasOwnKey), hasShards: hasShard(of: base.id, for: connection))
+        guard decision != .wait else { return stopUntilAnswered(connection) }
+        if let checker { return watch(connection, call, checkedBy: checker, decision) }
+        beginWatches(connection, call, decision, isBehind: isBehind)
         clients.connections[connection].reply.ok()
         return .goOn
     }
 
-    mutating func beginWatches(_ connection: ConnectionIndex, _ call: borrowing Call, isBehind: Bool) {
+    mutating func beginWatches(
+        _ connection: ConnectionIndex, _ call: borrowing Call, _ decision: Pipeline.Decision, isBehind: Bool
+    ) {
         let (transaction, client) = (
             clients.transaction(of: connection, &base), clients.connections[connection].socket
         )
@@ -39,8 +36,8 @@ extension CoreState {
             call, of: client, on: base.id, own.shard, owner: { base.owner(of: $0) })
         {
             let watch = transaction.watched.watches[index]
-            if watch.core == base.id {
-                begin(watch)
+            guard watch.core != base.id, case .send(let permit) = decision else {
+                withShard(of: watch.core) { $0.begin(watch) }
                 continue
             }
             watch.isAwaited = true
@@ -48,7 +45,7 @@ extension CoreState {
             clients.connections[connection].sentWatch()
             base.outbox.request(
                 watch, ticket: clients.connections[connection].order.await(isWanted: false),
-                isBehind: isBehind)
+                isBehind: isBehind, in: base.outbox.lane(to: watch.core, permit))
         }
     }
 

@@ -2,103 +2,58 @@ import Buffers
 import Commands
 import Hooks
 
-// A wave on its origin: requests join it, and are divided among the owners of their keys.
+// A wave on its origin.
+//
+// The problem: MGET, MSET and transactions of such commands must be atomic, but locks would cost them two more round trips.
+// The rule: each owner gets its share in the turn's batch, and the fence gives all shares one place and one time.
 extension CoreState {
-    /// From here on the connection's requests for this core's shard travel in the wave too.
+    /// - Parameter permit: nil for the share of a step.
     @inline(__always)
-    mutating func enterWave(_ index: ConnectionIndex) {
-        if base.tuning.followsDependencies { clients.connections[index].enterWave() }
-    }
-
-    /// The lane of the outbox that takes a connection's next request for a core.
-    @inline(__always)
-    mutating func lane(to core: CoreID, of index: ConnectionIndex, isStep: Bool = false) -> Outbox.Lane {
-        if isStep { return base.outbox.stepLane(of: core) }
-        guard core == base.id, clients.connections[index].flags.contains(.inWave),
-            base.tuning.ordersMultiShardCalls
-        else {
-            return .init(core)
-        }
-        return ownLane()
-    }
-
-    @inline(__always)
-    mutating func ownLane() -> Outbox.Lane {
-        base.office.needsFence = true
-        return base.outbox.ownLane
+    private mutating func lane(to core: CoreID, _ permit: Pipeline.Permit?) -> Outbox.Lane {
+        if let permit { base.outbox.lane(to: core, permit) } else { base.outbox.stepLane(of: core) }
     }
 
     /// Whether the shards may run their shares of a write without locks. Only a step can be refused with BUSY on all cores at once, and
     /// a region stamps each write in a step of its own.
     var dividesWrites: Bool {
-        base.node.scripting.running.isEmpty && (base.sharesSteps || !own.expectsJournal)
-    }
-
-    /// Sends the connection's open steps, so that its next request is ordered behind them.
-    mutating func followSteps(_ index: ConnectionIndex) {
-        launchRelay()
-        enterWave(index)
+        base.node.scripting.running.isEmpty && (base.mayFormBlocks || !own.expectsJournal)
     }
 
     // MARK: Commands
 
-    /// Sends a command that has one owner, or divides by key or by shard, in the turn's wave.
+    /// Sends a command that divides by key or by shard in the turn's wave.
     mutating func joinWave(
-        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, owner: CoreID?,
-        isBehindSteps: Bool
+        _ index: ConnectionIndex, _ call: borrowing Call, _ profile: CommandProfile, _ permit: Pipeline.Permit
     ) {
-        let isWrite = profile.flags.contains(.write)
-        if isBehindSteps { followSteps(index) }
-        if call.flags.contains(.holdsKeys) {
-            // Inside a transaction there is no fence. The keys are noted as those of a step, so that later requests wait for this one.
-            withKeys(of: call) { $0.clients.noteStep(of: index, on: $1, $0.base) }
-        }
-        if let owner {
-            forward(index, call, to: owner, in: lane(to: owner, of: index))
-        } else {
-            let account = clients.replyAccount(index, base)
-            let client = (
-                clients.connections[index].socket, clients.awaitPlace(index, for: call),
-                clients.connections[index].reply.version
-            )
-            if isWrite { base.statistics.counters.multiShardCalls &+= 1 }
-            let way: DividedWay = call.flags.contains(.holdsKeys) ? .held : .fenced
-            divide(call, profile, for: client, account: account, way: way)
-        }
-    }
-
-    /// What keeps the shares of a divided command together.
-    enum DividedWay {
-        /// The fence of the turn's wave.
-        case fenced
-        /// The locks of its transaction.
-        case held
-        /// The locks of its own step.
-        case alone
+        assert(
+            permit.isFenced != call.flags.contains(.holdsKeys), "a fence or locks keep the shares together")
+        let account = clients.replyAccount(index, base)
+        let client = (
+            clients.connections[index].socket, clients.awaitPlace(index, for: call),
+            clients.connections[index].reply.version
+        )
+        if profile.flags.contains(.write) { base.statistics.counters.multiShardCalls &+= 1 }
+        divide(call, profile, for: client, account: account, permit)
     }
 
     /// Gives each core that has keys of a command its share.
+    /// - Parameter permit: nil if the shares are the parts of a step.
     mutating func divide(
         _ call: borrowing Call, _ profile: CommandProfile, for client: Step.Client, account: OutputAccount?,
-        way: DividedWay
+        _ permit: Pipeline.Permit?
     ) {
-        let (isWrite, isStep) = (profile.flags.contains(.write), way == .alone)
-        let wave = beginRequest(
-            client, isTransaction: false, isWrite: isWrite, isStep: isStep, isFenced: way == .fenced)
-        let (command, index) = (Int32(ordering.waves[wave].commands.count), client.socket.index)
+        let (isWrite, isStep) = (profile.flags.contains(.write), permit == nil)
+        let wave = beginRequest(client, isTransaction: false, isWrite: isWrite, permit)
+        let command = Int32(ordering.waves[wave].commands.count)
         var request = HopRequest(call, of: .nobody, version: client.version)
         (request.writes, request.isTracked) = (isWrite, caching.tracksHop)
-        request.isAttributed = way == .alone
-        request.isOutside = way == .alone && ordering.waves[wave].copies.outside != nil
+        (request.isAttributed, request.number) = (isStep, base.outbox.takeNumber())
+        request.isOutside = isStep && ordering.waves[wave].copies.outside != nil
         splitKeys(of: call, profile)
         for part in ordering.split.cores.indices {
             let core = ordering.split.cores[part]
-            if core != base.id {
-                base.statistics.counters.hops &+= way == .alone ? 0 : 1
-            } else if way == .fenced {
-                enterWave(index)
-            }
-            let lane = lane(to: core, of: index, isStep: isStep)
+            if core != base.id, !isStep { base.statistics.counters.hops &+= 1 }
+            let lane = lane(to: core, permit)
             let share = ordering.waves[wave].addShare()
             request.asker = .share(client.socket, number: share, command: command, isFirst: part == 0)
             base.outbox.openBatch(in: lane, forWave: wave, timeOfHolders: call.timeOfHolders)
@@ -133,29 +88,30 @@ extension CoreState {
     /// Returns the number of the wave.
     @inline(__always)
     private mutating func beginRequest(
-        _ client: Step.Client, isTransaction: Bool, isWrite: Bool, isStep: Bool, isFenced: Bool
+        _ client: Step.Client, isTransaction: Bool, isWrite: Bool, _ permit: Pipeline.Permit?
     ) -> Int32 {
-        let wave = ordering.waves.open(isStep: isStep)
+        let (wave, isFenced) = (ordering.waves.open(isStep: permit == nil), permit?.isFenced == true)
         // The write has been admitted, so a shutdown must wait for it.
         if isWrite, !ordering.waves[wave].hasWrites { base.node.multiWrites.begin(on: base.id) }
         if isWrite || isTransaction, isFenced {
-            // A write across cores enters the journal as one block.
-            if isWrite, own.expectsJournal { base.outbox.writeOrder.needsBlock = true }
+            // Nobody learns of a write across cores before all its records and invalidations are on their way.
+            if isWrite, own.writesFormBlocks { base.outbox.writeOrder.needsBlock = true }
             // Only the outbox knows whether a block is open: an earlier write may have begun it, for any reason.
             if base.outbox.writeOrder.needsBlock { base.outbox.makeRoomInBlock(forWave: wave) }
         }
         ordering.waves[wave].begin(for: client, isTransaction: isTransaction, isWrite: isWrite)
-        if isFenced, base.tuning.ordersMultiShardCalls {
-            (base.office.needsFence, base.office.hasTimedWave) = (true, true)
-        }
+        assert(!isFenced || base.office.needsFence, "the permit has asked for the fence")
+        if isFenced { base.office.hasTimedWave = true }
         return wave
     }
 
     // MARK: Transactions
 
     /// Gives each core one share of a transaction: an EXEC with the commands, or the parts of commands, whose keys that core owns.
+    /// - Parameter permit: nil if the shares are the parts of a step.
     mutating func divide(
-        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?, isStep: Bool
+        _ index: ConnectionIndex, _ transaction: Transaction, _ account: OutputAccount?,
+        _ permit: Pipeline.Permit?
     ) {
         let client: Step.Client = (
             clients.connections[index].socket, clients.awaitPlace(index, requestBytes: transaction.usedBytes),
@@ -163,11 +119,10 @@ extension CoreState {
         )
         base.statistics.counters.multiShardCalls &+= 1
         let wave = beginRequest(
-            client, isTransaction: true, isWrite: transaction.writes, isStep: isStep,
-            isFenced: !isStep)
+            client, isTransaction: true, isWrite: transaction.writes, permit)
         var division = exchange(&ordering.execShares, with: ExecShares())
-        division.begin(wave: wave, client: client, isWrite: transaction.writes, isStep: isStep)
-        divide(transaction.commands.body, index, &division, account)
+        division.begin(wave: wave, client: client, isWrite: transaction.writes, permit)
+        divide(transaction.commands.body, &division, account)
         for (_, lane, exec) in division.shares {
             base.outbox[lane].endExec(at: exec)
             base.outbox[lane].requests[exec].needsMemory = transaction.needsMemory && judgesMemory(of: index)
@@ -176,15 +131,16 @@ extension CoreState {
     }
 
     private mutating func divide(
-        _ queued: borrowing HopBatch.Body, _ index: ConnectionIndex, _ exec: inout ExecShares,
+        _ queued: borrowing HopBatch.Body, _ exec: inout ExecShares,
         _ account: OutputAccount?
     ) {
         for place in queued.requests.indices {
-            let request = queued.requests[place]
+            var request = queued.requests[place]
+            request.number = base.outbox.takeNumber()
             let call = queued.call(of: request, at: base.now, base.tuning)
             let profile = base.commands.profile(of: request.command)
             if case .whole(let core) = base.division(of: call, profile).orWhole(on: base.id) {
-                let (share, lane) = share(for: CoreID(core), index, &exec)
+                let (share, lane) = share(for: CoreID(core), &exec)
                 base.outbox[lane].append(request, of: queued)
                 base.outbox.changeLast(in: lane) { $0.isServedApart = true }
                 base.outbox.chargeLast(in: lane, to: account)
@@ -195,10 +151,12 @@ extension CoreState {
             splitKeys(of: call, profile)
             exec.shareOfPart.removeAll(keepingCapacity: true)
             for part in ordering.split.cores.indices {
-                let (share, lane) = share(for: ordering.split.cores[part], index, &exec)
+                let (share, lane) = share(for: ordering.split.cores[part], &exec)
                 let asker = Asker.share(exec.client.socket, number: -1, command: command, isFirst: part == 0)
                 var piece = HopRequest(call, of: asker, version: exec.client.version)
-                (piece.isServedApart, piece.isTracked) = (true, request.isTracked)
+                (piece.isServedApart, piece.isTracked, piece.number) = (
+                    true, request.isTracked, request.number
+                )
                 append(part: part, of: call, profile, as: &piece, in: lane)
                 base.outbox.chargeLast(in: lane, to: account)
                 exec.shareOfPart.append(share)
@@ -210,18 +168,14 @@ extension CoreState {
     }
 
     /// The transaction's share for a core, which begins with an EXEC.
-    private mutating func share(for core: CoreID, _ index: ConnectionIndex, _ exec: inout ExecShares)
+    private mutating func share(for core: CoreID, _ exec: inout ExecShares)
         -> (number: UInt16, lane: Outbox.Lane)
     {
         if let number = exec.shares.firstIndex(where: { $0.core == core }) {
             return (UInt16(number), exec.shares[number].lane)
         }
-        if core != base.id {
-            base.statistics.counters.hops &+= 1
-        } else if !exec.isStep {
-            enterWave(index)
-        }
-        let lane = lane(to: core, of: index, isStep: exec.isStep)
+        if core != base.id { base.statistics.counters.hops &+= 1 }
+        let lane = lane(to: core, exec.permit)
         let asker = Asker.share(
             exec.client.socket, number: ordering.waves[exec.wave].addShare(), command: -1,
             isFirst: exec.shares.isEmpty)

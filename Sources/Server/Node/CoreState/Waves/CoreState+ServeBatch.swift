@@ -77,6 +77,7 @@ extension CoreState {
     private mutating func serveJoining(
         at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool
     ) {
+        own.beginRecords(of: body.requests[index].number)
         let isSettled = own.joinBlock(at: index, &body, base)
         let recorded = own.effects.commandCount
         if own.isPlain(at: index, in: body) {

@@ -7,8 +7,8 @@ import Wire
 @testable import Configuration
 @testable import Node
 
-/// Multi-key commands that share a `RelayBatch`. On two cores, keys `a` and `d` belong to one core, `b` and `c` to the other.
-@Suite struct RelayBatchTests {
+/// Commands that move data between cores, in steps and on loans. On two cores, keys `a` and `d` belong to one core, `b` and `c` to the other.
+@Suite struct PlannedCommandTests {
     private static func node(_ seed: UInt64, cores: Int) throws -> NodeHarness {
         try NodeHarness(seed: seed, cores: cores, bufferSize: 4096, cutsStreams: false) {
             $0.allowsDebug = .yes
