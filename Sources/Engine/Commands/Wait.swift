@@ -100,7 +100,7 @@ extension CommandID {
 
     /// False for frequent writes that give no waiter anything to take: they neither add elements, nor move a group back, nor
     /// remove a stream or a group.
-    fileprivate var mayEndWaits: Bool {
+    package var mayEndWaits: Bool {
         switch self {
         case .blpop, .brpop, .blmpop, .lmpop, .lpop, .rpop, .bzpopmin, .bzpopmax, .bzmpop, .zmpop, .zpopmin,
             .zpopmax,

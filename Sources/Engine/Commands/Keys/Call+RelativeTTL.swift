@@ -16,6 +16,15 @@ extension Call {
         }
     }
 
+    /// Whether it writes its key only if that is missing.
+    package var claimsKey: Bool {
+        guard command == .set else { return command == .setnx || command == .msetnx || command == .hsetnx }
+        for index in stride(from: 3, to: arguments.count, by: 1) where arguments[index].spells("nx") {
+            return true
+        }
+        return false
+    }
+
     private func millis(at index: Int, unit: Int64) -> Int64? {
         guard let count = Decimal.parse(arguments[index]), count > 0 else { return nil }
         return min(count, .max / unit) * unit

@@ -107,6 +107,7 @@ extension CoreState {
         if base.background.usedBytesAtLook &- own.shard.usedBytes >= BackgroundState.freedBytesWorthWaking {
             deadline = min(deadline, base.instant.advanced(byMillis: 1))
         }
+        if exclusive.stage == .locking, let end = exclusive.givesUpAt { deadline = min(deadline, end) }
         if let wakesBy = sampler.wakesBy { deadline = min(deadline, wakesBy) }
         if links.isResolving { deadline = min(deadline, base.instant.advanced(byMillis: 1)) }
         // Other cores make room for them.

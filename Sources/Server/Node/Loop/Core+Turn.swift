@@ -56,6 +56,7 @@ extension Core where Ring: ~Copyable {
         if state.base.active.contains(.replication) { state.advancePrimaryLink() }
         if state.scripting.suspended != nil { state.continueScript() }
         if state.base.conditions.contains(.busyScript) { state.refuseWaiters() }
+        if state.exclusive.stage == .locking { state.giveUpExclusiveStepIfLate() }
         resume()
         if acceptPacing.isOverloaded { paceAccepts() }
         if state.exclusive.isLocked { runExclusiveStep() }

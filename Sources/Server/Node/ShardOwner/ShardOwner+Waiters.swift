@@ -16,7 +16,7 @@ extension ShardOwner {
         }
         waiterQueues.queued[waiter.number] = waiter
         shard.awaited.insert(waiter.number, keys: keys, endsWithKey: waiter.wait.endsWithKey)
-        if keys.contains(where: \.isDue) || locks.hasSteps { noteDebtToWaiters(base) }
+        if keys.contains(where: \.isDue) || hasWriteUnderLocks { noteDebtToWaiters(base) }
         waiter.noteQueued()
     }
 
@@ -29,9 +29,14 @@ extension ShardOwner {
     func publishDebtToWaiters(_ base: borrowing CoreBase) {
         let owes =
             !waiterQueues.deferred.isEmpty || waiterQueues.retryCount > 0 || shard.awaited.hasWritten
-            || locks.hasSteps
+            || hasWriteUnderLocks
         guard owes != base.panel.owesWaiters.load(ordering: .relaxed) else { return }
         base.panel.owesWaiters.store(owes, ordering: .sequentiallyConsistent)
+    }
+
+    /// Whether something holds or awaits a lock that may give a blocked client something.
+    private var hasWriteUnderLocks: Bool {
+        locks.hasSteps && locks.hasVisitor { if case .step(let step) = $0 { step.mayEndWaits } else { true } }
     }
 
     mutating func dequeue(_ waiter: Waiter) {
@@ -77,7 +82,7 @@ extension ShardOwner {
             guard waiter.wait.kind != .stream else {
                 return waiterQueues.followsShare || holder?.parts.contains { $0.core == core } == true
             }
-            return !isQueued || base.node.mail.inboxes[core.index].fencedCount > 0
+            return !isQueued || base.office.hasWakingMail(for: core)
                 || base.node.cores[core.index].owesWaiters.load(ordering: .sequentiallyConsistent)
         }
         let request = waiter.request

@@ -86,6 +86,10 @@ import Testing
                 requestKeys[step] = keys
                 model.items.append(.init(kind: .request(step), keys: isWhole ? nil : keys))
                 #expect(model.grant().isEmpty, "seed \(seed), step \(step): a locked request may not run")
+            case 7 where random.once(in: 3):
+                let waiting = model.items.filter { $0.keys == nil && !$0.isGranted && $0.isStep }
+                guard case .step(let id)? = waiting.randomElement(using: &random)?.kind else { continue }
+                finish(id, places[id], &table, &model, requestKeys, "seed \(seed), step \(step): withdrawing")
             default:
                 guard let id = model.holders.randomElement(using: &random) else { continue }
                 finish(id, places[id], &table, &model, requestKeys, "seed \(seed), step \(step)")
@@ -105,12 +109,13 @@ import Testing
         _ when: String
     ) {
         guard let place else { preconditionFailure("a step that holds its keys has a place") }
-        let grants: [Model.Kind] = table.finish(place).map {
-            switch $0 {
-            case .step(let id): .step(id)
-            case .request(let request): .request(request)
+        let grants: [Model.Kind] = (model.holders.contains(id) ? table.finish(place) : table.withdraw(place))
+            .map {
+                switch $0 {
+                case .step(let id): .step(id)
+                case .request(let request): .request(request)
+                }
             }
-        }
         model.items.removeAll { $0.kind == .step(id) }
         let expected = model.grant()
         #expect(

@@ -58,7 +58,7 @@ import Testing
         #expect(decisions(behind: hop) { ($0.isStrict, $0.hasRoom) = (false, false) } == ".......h....")
         #expect(decisions(behind: [(.shares, nil)]) { $0.isStrict = false } == "...s..sfsfff")
         #expect(decisions(behind: [(.scan, nil)]) == ".hss........")
-        #expect(decisions(behind: [(.lockedKey, nil)]) { $0.hasPeers = false } == "...s..ssssss")
+        #expect(decisions(behind: [(.lockedKey, nil)]) { $0.hasPeers = false } == "......ssssss")
     }
 
     @Test func howTheCommandsOfATransactionGo() {

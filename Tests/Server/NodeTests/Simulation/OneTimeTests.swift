@@ -209,13 +209,14 @@ struct OneTimeTests {
         #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":1000\r\n", ":1000\r\n"])
     }
 
-    /// A transaction with TTLs of more than a minute is a wave, whose TTLs count from its fence. Both keys get one deadline either way.
+    /// A transaction that neither takes a lock nor has a very short TTL is a wave, whose TTLs count from its fence. Both keys get one deadline either way.
     @Test(
         arguments: [
             ("MULTI, SET A 1 PX 2000, SET B 1 NX EX 2, EXEC", 2000),
-            ("MULTI, MSET A 1 B 1, PEXPIRE A 2000, EXPIRE B 2, EXEC", 2000),
-            ("MULTI, SETEX A 60 1, PSETEX B 60000 1, EXEC", 60_000),
-            ("MULTI, SET A 1 EX 61, SET B 1 EX 61, EXEC", 59_500),
+            ("MULTI, MSET A 1 B 1, PEXPIRE A 900, PEXPIRE B 900, EXEC", 900),
+            ("MULTI, SETNX A 1, EXPIRE A 60, PSETEX B 60000 1, EXEC", 60_000),
+            ("MULTI, SETEX A 60 1, PSETEX B 60000 1, EXEC", 58_500),
+            ("MULTI, SET A 1 NX EX 61, SET B 1 EX 61, EXEC", 59_500),
         ], 0..<3)
     func aShortTTLOfATransactionDoesNotRunWhileItWaits(sent: (call: String, left: Int), origin: Int) throws {
         let call = sent.call
@@ -226,6 +227,19 @@ struct OneTimeTests {
         harness.world.advance(byMillis: 1500)
         harness.settle()
         #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":\(sent.left)\r\n", ":\(sent.left)\r\n"])
+    }
+
+    @Test func noTTLOfAMinuteRunsWhileItWaitsForACoreThatIsKnownToBeBusy() throws {
+        let node = try Stage(seed: 5, cores: 3)
+        let harness = node.harness
+        harness.node.cores[1].turnBeganAt.store(
+            harness.cores[0].state.base.instant.nanoseconds, ordering: .relaxed)
+        harness.world.advance(byMillis: 100)
+        node.send("MULTI, SETEX A 60 1, SETEX B 60 1, EXEC", as: .alone, from: node.clients[0])
+        for _ in 0..<50 { harness.step(except: 1) }
+        harness.world.advance(byMillis: 1500)
+        harness.settle()
+        #expect([node.ask("PTTL A"), node.ask("PTTL B")] == [":60000\r\n", ":60000\r\n"])
     }
 
     @Test func streamIDsOfOneTransactionHaveOneTime() throws {

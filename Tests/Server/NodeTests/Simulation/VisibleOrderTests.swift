@@ -27,7 +27,7 @@ import Wire
         "MSET a n b n", "DEL a b c", "RENAME a b", "COPY a b REPLACE", "LMOVE l m LEFT RIGHT", "SMOVE s t n",
         "MGET a b",
         "SUNIONSTORE s t s", "RPUSH {0}l n; BRPOP l {0}l 1", "MULTI; RENAME a b; PUBLISH news n; EXEC",
-        "DBSIZE",
+        "DBSIZE", "MULTI; SET a n; DBSIZE; SET b n; DEL c; EXEC",
         "WATCH a b; MULTI; INCR a; INCR b; EXEC",
         "EVAL return(redis.call('publish','news',redis.call('incr',KEYS[1]))) 1 a",
     ]
@@ -102,6 +102,34 @@ import Wire
             #expect(text(worker).contains("urgent"))
             _ = node.ask(producer, ["DEL", bulk])
         }
+    }
+
+    /// The other cores have nothing in their mail that could fill an earlier key, so no step lets the pop get ahead.
+    @Test(arguments: 0..<16) func aBlockedClientIsServedAheadOfThePushersPop(placement: Int) throws {
+        let node = try NodeHarness(seed: UInt64(placement), cores: 4, cutsStreams: false) {
+            $0.hasStrictOrder = true
+        }
+        let (worker, producer) = (node.connect(core: placement % 4), node.connect(core: placement / 4))
+        let (urgent, bulk) = (node.tag(of: 0) + "urgent", node.tag(of: 1) + "bulk")
+        for _ in 0..<8 {
+            #expect(node.ask(worker, ["BLPOP", urgent, bulk, "0"]) == "")
+            _ = node.ask(producer, ["GET", urgent])
+            #expect(node.ask(producer, ["RPUSH", bulk, "job"], ["LPOP", bulk]) == ":1\r\n$-1\r\n")
+            try #require(text(worker).contains("job"))
+        }
+    }
+
+    @Test(arguments: 0..<40 as Range<UInt64>) func theNextWaiterIsServedBeforeWhatAMoveHasWoken(seed: UInt64)
+        throws
+    {
+        let node = try NodeHarness(seed: seed, cores: 2, cutsStreams: false)
+        let (source, target) = (node.tag(of: 0), node.tag(of: 1))
+        let peers = (0..<4).map { node.connect(core: Int(seed >> $0) & 1) }
+        _ = node.ask(peers[0], ["BLMOVE", source, target, "LEFT", "RIGHT", "0"])
+        _ = node.ask(peers[1], ["BLPOP", source, "0"])
+        _ = node.ask(peers[2], ["BRPOPLPUSH", target, source, "0"])
+        _ = node.ask(peers[3], ["RPUSH", source, "first", "second"])
+        #expect(text(peers[1]).contains("second"))
     }
 
     /// The owner of the cached key stands still, so it cannot have sent its invalidation.

@@ -14,6 +14,7 @@ extension CoreState {
         check(own.locks.isIdle, "locks")
         check(base.expiryPins.isEmpty, "a hold on its time")
         check(base.node.mail.inboxes[base.id.index].fencedCount == 0, "a count of fenced work that is not 0")
+        check(base.node.mail.inboxes[base.id.index].wakingCount == 0, "a count of mail that is not 0")
         check(clients.heldMessages.isEmpty, "messages for replicas")
 
         check(ordering.waves.isEmpty, "a wave")

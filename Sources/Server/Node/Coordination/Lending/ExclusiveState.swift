@@ -33,6 +33,9 @@ struct ExclusiveState {
     /// A client, and the start of the turn by which the request that needs a step had come.
     typealias Waiting = (client: SocketID, since: Instant)
 
+    /// The shards that a step has got serve nobody while it waits for a busy one.
+    private static var patienceNanos: UInt64 { Bound.varied(2_000_000, atLeast: 1000) }
+
     var stage = Stage.idle
     /// The client of `waiting` that is being served.
     var served: Waiting?
@@ -47,6 +50,10 @@ struct ExclusiveState {
     private var firstWaiting = 0
     /// What the next step locks; nil while nobody has waited since the last one.
     var wanted: ShardSet?
+    /// Some of that is for a pipeline, which can do without.
+    var isOptional = false
+    /// When a step with such shards is given up, unless it has them all.
+    private(set) var givesUpAt: Instant?
     /// A script that needs several shards has come since the last step ended.
     var isNeeded = false
     /// A client of `waiting` is being served: its scripts, and those of others that go on with it, may start.
@@ -111,6 +118,7 @@ struct ExclusiveState {
 
     mutating func begin(at instant: Instant) {
         (stage, beganAt, caughtUp) = (.locking, instant, nil)
+        givesUpAt = isOptional ? instant.advanced(byNanoseconds: Self.patienceNanos) : nil
         earlyBytes.removeAll()
     }
 

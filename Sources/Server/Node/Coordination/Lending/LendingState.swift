@@ -45,6 +45,7 @@ struct LendingState {
     var askedAt = Instant.past
     /// No pipeline begins a loan before this time, so that the owners of the last one get as much for their own work.
     private(set) var restsUntil = Instant.past
+    var slowCommands = SlowCommands()
     /// How many messages this core had sent when it took them.
     var messagesAtTake: UInt64 = 0
     /// The current script holds other cores' locks, and its reads are not tracked, which their owners would have to see.

@@ -1,7 +1,6 @@
 import Bounds
 import Hooks
 import Keyspace
-import PubSub
 import Synchronization
 
 /// Carries a shard from its owner to the core that runs an exclusive step, and back. Shared by those two; the owner reuses it.
@@ -24,8 +23,9 @@ final class ShardLoan: @unchecked Sendable {
 
     /// At home, an empty shard that stands in for the owner's while that is away.
     var shard: Shard
-    /// The owner's subscribers, who cannot change while it waits, and whether its cluster bus has room. So PUBLISH needs no answer from it.
-    var audience: (subscriptions: Subscriptions, takesMessages: Bool)?
+    /// The owner's subscriptions, if it has any, and whether its cluster bus has room. Neither changes while it waits, so PUBLISH needs no answer from it.
+    var subscriptions: AnyObject?
+    var takesMessages = false
     /// A `Place`, and `recalledBit`.
     private let state = Atomic(Place.home.rawValue)
     private let returned = Semaphore()
@@ -71,7 +71,7 @@ final class ShardLoan: @unchecked Sendable {
             return false
         }
         swap(&own, &shard)
-        audience = nil
+        subscriptions = nil
         return true
     }
 

@@ -215,12 +215,23 @@ package struct LockTable<Step, Request> {
 
     /// All steps that have a place, whether they hold their keys or not, and all requests that wait.
     var visitors: [Grant] {
-        var all = entries.compactMap(\.who)
-        for line in lines {
-            for case .request(let request) in line.waiters[line.passed...] { all.append(.request(request)) }
+        var all: [Grant] = []
+        _ = hasVisitor {
+            all.append($0)
+            return false
         }
-        for case .request(let request, _) in gate { all.append(.request(request)) }
         return all
+    }
+
+    func hasVisitor(where matches: (Grant) -> Bool) -> Bool {
+        for index in entries.indices where entries[index].who.map(matches) == true { return true }
+        for line in lines {
+            for case .request(let request) in line.waiters[line.passed...] where matches(.request(request)) {
+                return true
+            }
+        }
+        for case .request(let request, _) in gate where matches(.request(request)) { return true }
+        return false
     }
 
     /// The step that holds the whole shard keeps only these keys. Returns what may run now, in order.
@@ -233,6 +244,22 @@ package struct LockTable<Step, Request> {
         _ = enqueue(place.index)
         var grants: [Grant] = []
         openGate(&grants)
+        return grants
+    }
+
+    /// A step that waits for the whole shard no longer wants it. Returns what may run now, in order.
+    mutating func withdraw(_ place: Place) -> [Grant] {
+        guard
+            let position = gate.firstIndex(where: { if case .place(place.index) = $0 { true } else { false } }
+            )
+        else {
+            preconditionFailure("a step withdraws while it waits at the gate")
+        }
+        gate.remove(at: position)
+        freeEntry(place.index)
+        var grants: [Grant] = []
+        openGate(&grants)
+        noteIdle()
         return grants
     }
 

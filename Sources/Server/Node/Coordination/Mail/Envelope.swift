@@ -66,6 +66,8 @@ struct Envelope: @unchecked Sendable {
 
     var isReplies: Bool { unsafe contents.pointee.message?.isReplies == true }
 
+    fileprivate var mayEndWaits: Bool { unsafe contents.pointee.message?.mayEndWaits == true }
+
     // MARK: The first envelope of a turn's mail stands for all
 
     /// The link to other mail in the `Inbox`.
@@ -117,6 +119,15 @@ struct MailQueue: ~Copyable {
     }
 
     @inline(__always) var isEmpty: Bool { first == nil }
+
+    /// How many of its messages `mayEndWaits`.
+    var wakingCount: Int {
+        var (next, count) = (first, 0)
+        while let envelope = next {
+            (next, count) = (envelope.next, envelope.mayEndWaits ? count &+ 1 : count)
+        }
+        return count
+    }
 
     var hasOnlyReplies: Bool {
         var next = first

@@ -12,6 +12,7 @@ struct Inbox: @unchecked Sendable {
         /// The address of the newest envelope; 0 if there is none.
         let top = Atomic<UInt>(0)
         let fencedCount = Atomic<Int>(0)
+        let wakingCount = Atomic<Int>(0)
     }
 
     private let line: UnsafeMutablePointer<Line>
@@ -33,6 +34,13 @@ struct Inbox: @unchecked Sendable {
 
     func countFenced(_ change: Int) {
         unsafe line.pointee.fencedCount.add(change, ordering: .sequentiallyConsistent)
+    }
+
+    /// The messages that may give a blocked client something, and have not been handled.
+    var wakingCount: Int { unsafe line.pointee.wakingCount.load(ordering: .sequentiallyConsistent) }
+
+    func countWaking(_ change: Int) {
+        unsafe line.pointee.wakingCount.add(change, ordering: .sequentiallyConsistent)
     }
 
     /// On any core.

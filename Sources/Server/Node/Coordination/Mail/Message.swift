@@ -11,6 +11,15 @@ enum Message {
     /// A control call or its answer: a closure of Node, beside the data path.
     case control(AnyObject)
 
+    /// Whether it may bring a write that gives a blocked client something.
+    @inline(__always) var mayEndWaits: Bool {
+        switch self {
+        case .requests: true
+        case .step(.run(.first), let step): step.mayEndWaits
+        default: false
+        }
+    }
+
     var isReplies: Bool {
         switch self {
         case .replies, .appended: true

@@ -103,6 +103,7 @@ struct PostOffice: ~Copyable {
             peers[recipient.index].isUnfenced = true
             unfenced.append(recipient)
         }
+        if case let count = mail.wakingCount, count > 0 { peers[recipient.index].inbox.countWaking(count) }
         guard let first = mail.release() else { return }
         first.sender = id
         if needsFence { fence(first, for: recipient) }
@@ -195,6 +196,14 @@ struct PostOffice: ~Copyable {
         guard hasWaiting != hasWaitingAtGate else { return }
         hasWaitingAtGate = hasWaiting
         inbox.countFenced(hasWaiting ? 1 : -1)
+    }
+
+    /// A message from the inbox that `mayEndWaits` has been handled.
+    func noteWakingHandled() { inbox.countWaking(-1) }
+
+    /// Whether a write that somebody may know of, and that may be for a blocked client, lies in a core's mail.
+    func hasWakingMail(for core: CoreID) -> Bool {
+        peers[core.index].inbox.fencedCount > 0 && peers[core.index].inbox.wakingCount > 0
     }
 
     /// A core's `Inbox.fencedCount`. Later fences get this millisecond of the wall clock or a later one, since their senders count their

@@ -11,6 +11,8 @@ enum StepMessage {
     case run(Phase)
     case answer(Outcome)
     case release
+    /// The origin no longer wants the whole shards that it has asked for.
+    case withdraw
 }
 
 /// Work on several shards that everybody sees as one instant. It locks its keys on all of them in one order, runs phases, and releases them.
@@ -43,6 +45,10 @@ package final class Step: @unchecked Sendable {
     let dependence: Dependence
     /// It may change something.
     let isWrite: Bool
+    /// That may be something for a blocked client.
+    let mayEndWaits: Bool
+    /// It is the command of a blocked client.
+    private let isRetry: Bool
     /// While it waits behind an overdue script, its clients get BUSY.
     let isRefusable: Bool
     let origin: CoreID
@@ -80,6 +86,8 @@ package final class Step: @unchecked Sendable {
         (self.work, self.request, self.flags, self.parts) = (work, request, flags, parts)
         (self.isWrite, self.origin, self.client, time) = (isWrite, origin, client, RequestTime(now: now))
         dependence = work.dependence(partCount: parts.count)
+        mayEndWaits = isWrite && work.command?.id.mayEndWaits != false
+        isRetry = if case .planned(_, let planning) = work { planning.retried != nil } else { false }
         isRefusable = !flags.contains(.replays) && work.isRefusable
         stage = .running(.first, awaited: parts.count, .done)
         isTimed = if case .task = work { true } else { !flags.isDisjoint(with: [.holdsKeys, .replays]) }
@@ -92,8 +100,8 @@ package final class Step: @unchecked Sendable {
 
     var resultWindow: Int { parts.reduce(.max) { min($0, $1.resultWindow) } }
     var hasBlock: Bool { !audience.isEmpty }
-    /// No part releases its keys before the records and invalidations of all parts are on their way.
-    var releasesTogether: Bool { hasBlock || isTracked }
+    /// No part releases its keys before the records and invalidations of all parts are on their way, or the next waiter may have its turn.
+    var releasesTogether: Bool { hasBlock || isTracked || isRetry }
     var isDoneInFirstPhase: Bool { dependence == .alone || dependence == .independent }
     /// It will read after its first phase, so nothing may expire in between.
     var stopsExpiry: Bool { !isTimed && !isDoneInFirstPhase }

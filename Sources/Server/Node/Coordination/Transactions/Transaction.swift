@@ -31,8 +31,12 @@ package final class Transaction: @unchecked Sendable {
     private(set) var division: Division?
     /// One of them is an MSET that divides, of which no shard may refuse its part.
     private(set) var dividesMSET = false
-    /// One of them sets a TTL of which a wait for a busy core could use up much.
-    private(set) var setsShortTTL = false
+    /// The shortest TTL that one of them counts from its own time.
+    private var leastTTLMillis = Int64.max
+    /// One of them writes a key only if it is missing, as for a lock.
+    private var claimsKey = false
+    /// It travels in a wave, and not as a step. Settled when it is scheduled.
+    var fitsWave = false
     /// One was refused: EXEC runs none.
     var hasErrors = false
     var routing = TransactionRouting()
@@ -77,7 +81,11 @@ package final class Transaction: @unchecked Sendable {
         self.commands = commands
     }
 
-    private static var shortTTLMillis: Int64 { Bound.fixed(60_000, .promised) }
+    /// A wait for a busy core could use up much of a TTL that it sets.
+    var setsShortTTL: Bool { leastTTLMillis <= Bound.fixed(60_000, .promised) && !isReplayed }
+
+    /// That matters even if no core is known to be busy.
+    var mindsAnyWait: Bool { claimsKey || leastTTLMillis < Bound.fixed(1000, .promised) }
 
     /// How many commands there are.
     var count: Int { commands.body.requests.count }
@@ -112,7 +120,8 @@ package final class Transaction: @unchecked Sendable {
     ) {
         if profile.flags.contains(.write) {
             writes = true
-            if let millis = call.relativeTTLMillis, millis <= Self.shortTTLMillis { setsShortTTL = true }
+            if let millis = call.relativeTTLMillis { leastTTLMillis = min(leastTTLMillis, millis) }
+            if call.claimsKey { claimsKey = true }
         }
         if call.command == .publish || call.command == .spublish || call.command == .pfcount {
             pausesAsWrite = true

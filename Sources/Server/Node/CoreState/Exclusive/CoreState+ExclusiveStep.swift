@@ -34,11 +34,12 @@ extension CoreState {
     }
 
     /// The request at hand is dispatched again inside a step.
-    /// - Parameter isAdmitted: it has had its turn among the writes that wait for memory.
+    /// - Parameter isAdmitted: it has had its turn among the writes that wait for memory. Otherwise it is a pipeline's next request.
     mutating func awaitExclusiveStep(
         _ index: ConnectionIndex, needing shards: ShardSet, isAdmitted: Bool = true
     ) -> Progress {
         exclusive.wanted = shards.union(exclusive.wanted ?? shards, coreCount: base.coreCount)
+        if !isAdmitted { exclusive.isOptional = true }
         if isAdmitted, own.isOverMemory(base) { own.memory.waiting.noteAdmitted(index.offset) }
         block(index, for: .exclusiveStep)
         exclusive.enqueue(clients.connections[index].socket, since: base.instant)
@@ -84,12 +85,14 @@ extension CoreState {
         _ index: ConnectionIndex, _ transaction: Transaction, on needed: ShardSet = .all,
         areHere: Bool = false
     ) -> Progress? {
-        guard areHere || mayRunInPlace && !transaction.wantsAllKeys, transaction.routing.check == nil else {
-            return nil
-        }
+        guard areHere || mayRunInPlace, transaction.routing.check == nil,
+            areHere || !transaction.wantsAllKeys
+                || !transaction.runsScripts && shardsUsed(by: transaction.commands.body, transaction) != nil
+        else { return nil }
         var shards =
-            transaction.runsScripts && !transaction.wantsAllKeys
-            ? chooseShards(of: transaction, for: transaction.commands.body) : needed
+            transaction.wantsAllKeys
+            ? .all
+            : transaction.runsScripts ? chooseShards(of: transaction, for: transaction.commands.body) : needed
         let watched = transaction.watched
         for watch in watched.watches { shards.insert(watch.core, coreCount: base.coreCount) }
         // A watch that has ended counts as changed, so the ordinary way then aborts.
@@ -142,7 +145,27 @@ extension CoreState {
     fileprivate mutating func endExclusiveStep() {
         if let holder = scripting.stepHolder.take() { letGo(of: holder) }
         (exclusive.stage, exclusive.isNeeded, lending.loans.declined) = (.idle, false, [])
-        if exclusive.hasWaiting { beginExclusiveStep() } else { exclusive.wanted = nil }
+        if exclusive.hasWaiting {
+            beginExclusiveStep()
+        } else {
+            (exclusive.wanted, exclusive.isOptional) = (nil, false)
+        }
+    }
+
+    /// While a step waits for its shards. Its clients are dispatched again, so those that need a step ask for one with only their own.
+    @inline(never)
+    mutating func giveUpExclusiveStepIfLate() {
+        guard let end = exclusive.givesUpAt, base.instant >= end, let step = scripting.stepHolder?.step else {
+            return
+        }
+        noteSituation("a pipeline gives up a loan", if: true)
+        while let (client, _) = exclusive.dequeue() {
+            if clients.isCurrent(client) { clients.connections[client.index].pipeline.credit.forgo() }
+            clients.unblock(client)
+        }
+        base.office.needsFence = true
+        for part in step.parts { base.outbox.postInOrder(.step(.withdraw, step), to: part.core) }
+        endExclusiveStep()
     }
 
     /// No owner has kept its shard, or taken it back.

@@ -2,6 +2,7 @@ import Commands
 import Hooks
 import Keyspace
 import MemoryBudget
+import PubSub
 import Reactor
 import Service
 import Synchronization
@@ -63,7 +64,8 @@ extension CoreState {
         let end = base.instant.advanced(byMillis: lending.absenceMillis)
         let until = canSpareShard ? min(deadlineOfSleep(), end) : .past
         base.office.wokeUp()
-        loan.audience = (pubsub.subscriptions, cluster.isOn && cluster.takesMessagesAtOnce)
+        loan.subscriptions = pubsub.subscriptions.isEmpty ? nil : LentSubscriptions(pubsub.subscriptions)
+        loan.takesMessages = cluster.isOn && cluster.takesMessagesAtOnce
         loan.offer(&own.shard, isRecalled: until <= base.instant)
         lending.owner = until <= base.instant ? .waiting(looks: 0) : .asleep(until: until, runner: runner)
         return loan
@@ -101,4 +103,11 @@ extension Core where Ring: ~Copyable {
         }
         return state.lending.restore(&state.own.shard)
     }
+}
+
+/// What `ShardLoan.subscriptions` holds.
+final class LentSubscriptions {
+    let all: Subscriptions
+
+    init(_ all: Subscriptions) { self.all = all }
 }

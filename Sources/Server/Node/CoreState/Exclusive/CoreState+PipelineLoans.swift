@@ -2,6 +2,7 @@ import Bounds
 import Buffers
 import Commands
 import Hooks
+import Keyspace
 import MemoryBudget
 import Reactor
 import Service
@@ -162,11 +163,13 @@ extension CoreState {
             if exclusive.isServing { exclusive.end() }
             return nil
         }
-        if isNearRefusal, !command.announcesSeveralKeys || !isHeard(), !command.readsUndeclaredKeys(arguments)
+        let database = clients.connections[index].database
+        if isNearRefusal || mayBeSlow(command, arguments, in: database),
+            !command.announcesSeveralKeys || !isHeard(), !command.readsUndeclaredKeys(arguments)
         {
             exclusive.end()
             // The owners have counted what they have lost by the time of the next step.
-            return lending.loans.freedBytes > 0
+            return isNearRefusal && lending.loans.freedBytes > 0
                 ? awaitExclusiveStep(index, needing: holder.shards, isAdmitted: false) : nil
         }
         (exclusive.activeClient, exclusive.activeClientHasShards) = (index, true)
@@ -182,13 +185,39 @@ extension CoreState {
         return progress
     }
 
-    /// The shards of the open step, if a transaction can run on them at once.
-    mutating func shardsOnLoan(for transaction: Transaction, of index: ConnectionIndex) -> ShardSet? {
-        guard !transaction.changesNode, !isNearRefusal else { return nil }
-        return loan(for: index) { $0.shardsUsed(by: transaction.commands.body, transaction) }?.shards
+    /// For a command whose shards are here.
+    private mutating func mayBeSlow(_ command: CommandID, _ arguments: Arguments, in database: DatabaseIndex)
+        -> Bool
+    {
+        guard !lending.slowCommands.isEmpty, lending.slowCommands.contains(command, at: base.instant) else {
+            return false
+        }
+        for key in command.keyIndices(in: arguments)
+        where bytes(ofBorrowed: arguments[key], in: database) >= SlowCommands.keyBytesMin {
+            return true
+        }
+        return false
     }
 
-    private func shardsUsed(by queued: borrowing HopBatch.Body, _ transaction: Transaction) -> ShardSet? {
+    /// The shards of the open step, if a transaction can run on them at once.
+    mutating func shardsOnLoan(for transaction: Transaction, of index: ConnectionIndex) -> ShardSet? {
+        guard !transaction.changesNode, !isNearRefusal,
+            let holder = loan(
+                for: index, needing: { $0.shardsUsed(by: transaction.commands.body, transaction) })
+        else { return nil }
+        return !lending.slowCommands.isEmpty && mayBeSlow(transaction.commands.body) ? nil : holder.shards
+    }
+
+    private mutating func mayBeSlow(_ queued: borrowing HopBatch.Body) -> Bool {
+        for place in queued.requests.indices {
+            let request = queued.requests[place]
+            if mayBeSlow(request.command, queued.arguments(of: request), in: request.database) { return true }
+        }
+        return false
+    }
+
+    /// Nil if one of its commands cannot run on borrowed shards.
+    func shardsUsed(by queued: borrowing HopBatch.Body, _ transaction: Transaction) -> ShardSet? {
         var shards = transaction.wantsAllKeys ? ShardSet.all : ShardSet(base.id)
         for watch in transaction.watched.watches { shards.insert(watch.core, coreCount: base.coreCount) }
         for place in queued.requests.indices {

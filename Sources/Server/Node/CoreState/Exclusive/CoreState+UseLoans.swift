@@ -110,23 +110,22 @@ extension CoreState {
         guard base.tuning.maxMemory > 0 || own.memory.groups.areEnforced, profile.route == .multiKey,
             profile.flags.contains(.write)
         else { return false }
-        var bytes = lending.loans.freedBytes
-        if call.command.isRename {
-            if let loan = lending.loans[base.owner(of: call.arguments[1])] {
-                bytes += Self.bytes(ofSourceOf: call, on: loan.shard)
-            } else {
-                bytes += Self.bytes(ofSourceOf: call, on: own.shard)
-            }
-        }
+        let bytes =
+            lending.loans.freedBytes
+            + (call.command.isRename ? bytes(ofBorrowed: call.arguments[1], in: call.database) : 0)
         guard bytes > ShardLoan.unreportedBytesMax else { return false }
         let groups = own.memory.groups.limitedGroups(of: call.keyIndices, in: call.arguments, on: own.shard)
         return !own.memory.mayCountTwice(bytes, in: groups, on: own.shard)
     }
 
-    private static func bytes(ofSourceOf call: borrowing Call, on shard: borrowing Shard) -> Int {
-        let key = call.arguments[1]
-        guard let id = shard.locate(key, shard.hash(key), in: call.database) else { return 0 }
-        return shard.bytes(of: id)
+    /// What a key takes on its shard, which is here.
+    func bytes(ofBorrowed key: RawSpan, in database: DatabaseIndex) -> Int {
+        func bytes(on shard: borrowing Shard) -> Int {
+            guard let id = shard.locate(key, shard.hash(key), in: database) else { return 0 }
+            return shard.bytes(of: id)
+        }
+        guard let loan = lending.loans[base.owner(of: key)] else { return bytes(on: own.shard) }
+        return bytes(on: loan.shard)
     }
 
     /// Runs a command whose keys lie on several shards, which are all here.
@@ -234,8 +233,8 @@ extension CoreState {
     func receiverCount(onLoansOf message: Publication) -> Int? {
         var count = pubsub.subscriptions.receiverCount(of: message)
         for core in base.node.subscriptions.listeningCores(for: message) where core != base.id.index {
-            guard let audience = lending.loans[CoreID(core)]?.audience else { return nil }
-            count += audience.subscriptions.receiverCount(of: message)
+            guard let loan = lending.loans[CoreID(core)] else { return nil }
+            count += (loan.subscriptions as? LentSubscriptions)?.all.receiverCount(of: message) ?? 0
         }
         return count
     }

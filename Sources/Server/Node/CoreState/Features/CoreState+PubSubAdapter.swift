@@ -77,7 +77,7 @@ extension CoreState {
         var receivers = !isBehind && pubsub.deliversAtOnce(message) ? deliver(message) : nil
         let awaitsBus =
             usesBus && !cluster.takesMessagesAtOnce
-            && !(isOnLoan && lending.loans[.first]?.audience?.takesMessages == true)
+            && !(isOnLoan && lending.loans[.first]?.takesMessages == true)
         let mayAnswer = pubsub.canAnswerAtOnce(socket, awaitsBus: awaitsBus)
         // A publisher that is a subscriber gets its own message before any later reply.
         if receivers == nil, isOnLoan, mayAnswer, pubsub.caller == nil,

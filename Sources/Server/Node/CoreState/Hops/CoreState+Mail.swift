@@ -92,9 +92,13 @@ extension CoreState {
         if awaitsStart { beginStartIfPrepared() }
         let wave = base.office.dueWaveMillis
         if let wave { base.clock.enterWave(at: UnixMillis(rawValue: wave)) } else { base.advanceTime() }
+        let mayEndWaits = message.mayEndWaits
         receive(message)
         if wave != nil { base.clock.leaveWave() }
         own.noteGate(&base)
+        guard mayEndWaits else { return }
+        if own.locks.hasSteps, base.active.contains(.blocking) { own.noteDebtToWaiters(base) }
+        base.office.noteWakingHandled()
     }
 
     private mutating func receive(_ message: consuming Message) {

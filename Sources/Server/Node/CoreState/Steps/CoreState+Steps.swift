@@ -11,6 +11,7 @@ extension CoreState {
         case .run(let phase): run(phase, of: step)
         case .answer(let outcome): follow(answer: outcome, of: step)
         case .release: if step.part(of: base.id).state != .refused { release(step) }
+        case .withdraw: withdraw(step)
         }
     }
 
@@ -132,6 +133,20 @@ extension CoreState {
         own.endAttribution()
         base.outbox.post(.step(.answer(outcome), step), to: step.origin)
         if part.hasLeft || (phase == .apply || phase == .undo) && !step.releasesTogether { release(step) }
+    }
+
+    /// Frees the shard ahead of the step's other parts, or leaves the queue for it.
+    private mutating func withdraw(_ step: Step) {
+        let part = step.part(of: base.id)
+        guard part.state == .waiting || part.state == .holding, let place = part.place else { return }
+        if exchange(&part.state, with: .refused) == .waiting {
+            base.outbox.post(.step(.answer(.done), step), to: step.origin)
+            own.blocks.steps.removeAll { $0 === step }
+        }
+        guard own.locks.holder(of: nil) !== step else { return release(step) }
+        part.place = nil
+        base.expiryPins.end(part.expiryPin.take())
+        grant(own.locks.withdraw(place))
     }
 
     /// Frees the step's keys here, and serves those who have waited for them.

@@ -18,6 +18,7 @@ extension CoreState {
     /// Works out what a divisible transaction needs.
     mutating func schedule(_ transaction: Transaction, of index: ConnectionIndex) -> Pipeline.Decision {
         let fitsWave = fitsWave(transaction, of: index)
+        transaction.fitsWave = fitsWave
         let write = transaction.mayWrite ? Pipeline.Write(joinsBlock: fitsWave, isHeard: isHeard()) : nil
         if let sole = transaction.soleCore {
             let decision = schedule(index, .shard(sole), write)
@@ -39,7 +40,8 @@ extension CoreState {
         }
         return transaction.commands.body.requests.byteCount <= ShardOwner.waveBytesMax
             && !transaction.canAbort
-            && !transaction.setsShortTTL && (!transaction.writes || dividesWrites)
+            && (!transaction.writes || dividesWrites)
+            && !(transaction.setsShortTTL && (transaction.mindsAnyWait || hasStalledCore()))
     }
 
     mutating func execDivided(
@@ -58,7 +60,7 @@ extension CoreState {
             executeHere(transaction, index, account)
             return enforceLimits(index)
         }
-        guard fitsWave(transaction, of: index) else {
+        guard transaction.fitsWave else {
             return launchAlone(index, transaction, account, permit)
         }
         if let sole {
