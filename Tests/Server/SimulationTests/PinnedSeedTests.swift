@@ -90,6 +90,7 @@ import Testing
         (1_430_000_982, "mail has come while a large request was received"),
         (1_440_003_581, "a message waits on a node of one core"),
         (1_440_003_123, "a request finds that an owner has kept its shard"),
+        (1_442_000_768, "a pipeline gives up a loan"),
         (1_440_003_336, "a request runs at the earlier time of its step"),
     ])
     func withAllItsSwitches(seed: UInt64, situation: String) {

@@ -44,7 +44,9 @@ extension CoreState {
             !lending.isHolding || exclusive.stage == .ending, flags.contains(.authenticated),
             flags.isDisjoint(with: Connection.Flags.refusing.union(.inTransaction))
         else { return nil }
-        if mayBorrow(index), let wanted = shardsWorthBorrowing(for: input, of: index) {
+        if mayBorrow(index), let wanted = shardsWorthBorrowing(for: input, of: index),
+            !isInSmallerStep(index, than: wanted)
+        {
             // On the loan, its writes share one round trip to the replicas.
             if flags.contains(.awaitsReplicas), waitsBehindHeldWrites(index, nil, arguments) {
                 return .stopBefore
@@ -60,6 +62,12 @@ extension CoreState {
         }
         clients.connections[index].pipeline.credit.forgo()
         return nil
+    }
+
+    /// A script that has got its step runs in it. The larger one might be given up, and the script would begin anew.
+    private func isInSmallerStep(_ index: ConnectionIndex, than wanted: ShardSet) -> Bool {
+        exclusive.served?.client == clients.connections[index].socket
+            && scripting.stepHolder?.shards.isSuperset(of: wanted) == false
     }
 
     /// An admitted command that only one core can run well. Nil if it goes on as a step.

@@ -173,9 +173,11 @@ extension CoreState {
             let mayBlock =
                 profile.flags.contains(.blocking) && !flags.contains(.inTransaction)
                 && command.blocks(arguments)
-            (isBrief, isWrite) = (
-                !mayBlock && command != .client && command != .watch, profile.flags.contains(.write)
-            )
+            isWrite = profile.flags.contains(.write)
+            // Invalidations wait for the replicas too, and the reply to a read must not get ahead of them.
+            isBrief =
+                !mayBlock && command != .client && command != .watch
+                && (isWrite || !flags.contains(.tracking))
         }
         guard !flags.contains(.executing),
             replication.blocksBehindHeldWrites(
