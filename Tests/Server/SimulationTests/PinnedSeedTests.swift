@@ -17,8 +17,8 @@ import Testing
 
     @Test(arguments: [
         (960_000_022, "CLIENT REPLY drops a reply with a large value"),
-        (964_001_453, "a request runs at the earlier time of its step"),
-        (960_000_806, "a copy is read during its owner's turn with a write"),
+        (964_002_958, "a request runs at the earlier time of its step"),
+        (964_002_482, "a copy is read during its owner's turn with a write"),
         (1_280_003_343, "a core finds no key with a TTL to evict far above a limit"),
         (960_001_528, "a group gets a key to evict while it is below its limit"),
         (960_000_151, "a group is full at EXEC"),
@@ -32,12 +32,12 @@ import Testing
         (960_000_599, "a write finds one of its keys expired"),
         (964_000_450, "a write has waited for a lock on a full core with nothing to evict"),
         (960_000_267, "a write is refused because no key is left to evict"),
-        (964_000_971, "a write runs on a full node ahead of a step that has been granted the shard"),
+        (964_002_897, "a write runs on a full node ahead of a step that has been granted the shard"),
         (960_000_455, "a write waits on its own core while keys have read copies"),
         (960_001_378, "an expired entry is watched"),
         (960_001_552, "an expired key is swapped in"),
         (960_000_581, "mail has come while a large request was received"),
-        (960_000_143, "the clock is set during CLIENT PAUSE"),
+        (964_002_374, "the clock is set during CLIENT PAUSE"),
         (960_000_519, "the keys that could be evicted are locked"),
         (964_000_382, "the last requests behind a step run in a turn without mail"),
         (960_000_737, "a write is refused because no key is left to evict"),
@@ -46,7 +46,7 @@ import Testing
 
     @Test func whileTheClockIsSet() {
         check(
-            961_003_357, reaches: "a step gets its time in a wave from before the clock was set back",
+            961_004_721, reaches: "a step gets its time in a wave from before the clock was set back",
             with: [.clockSteps, .wholeShards, .stalls, .deepPipelines],
             without: [.calm, .largeLimits])
     }
@@ -87,11 +87,10 @@ import Testing
     }
 
     @Test(arguments: [
-        (1_430_000_982, "mail has come while a large request was received"),
+        (1_443_000_011, "mail has come while a large request was received"),
         (1_440_003_581, "a message waits on a node of one core"),
         (1_440_003_123, "a request finds that an owner has kept its shard"),
         (1_442_000_768, "a pipeline gives up a loan"),
-        (1_440_003_336, "a request runs at the earlier time of its step"),
     ])
     func withAllItsSwitches(seed: UInt64, situation: String) {
         let outcome = Simulation.outcome(of: Scenario(seed: seed))
