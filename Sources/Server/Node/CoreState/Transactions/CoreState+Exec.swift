@@ -16,6 +16,8 @@ extension CoreState {
             // They may have taken it over a limit.
             if clients.connections[index].flags.contains(.closing) { return .stopAfter }
         }
+        // First, since a transaction in a moving slot has to be a step.
+        if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
         let staysHere = clients.hasLostPermissions(index, for: transaction, base)
         let ordersEvents = transaction.writes && isHeard() && transaction.soleCore == nil && base.mayLendShard
         let isDivisible = !staysHere && !ordersEvents && isDivisible(transaction)
@@ -24,7 +26,6 @@ extension CoreState {
             !isDivisible
             ? schedule(index, .allReplies) : borrowed == nil ? schedule(transaction, of: index) : .runHere
         guard decision != .wait else { return stopUntilAnswered(index) }
-        if cluster.isOn, let progress = checkSlot(index, of: transaction) { return progress }
         if !clients.isPrimaryLink(index), let progress = admit(index, transaction) { return progress }
         if transaction.changesNode, !isChangingNode(index) { return beginNodeChange(index, transaction) }
         if base.conditions.contains(.synchronous), transaction.mayWrite,

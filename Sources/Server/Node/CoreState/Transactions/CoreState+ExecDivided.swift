@@ -63,6 +63,7 @@ extension CoreState {
         guard transaction.fitsWave else {
             return launchAlone(index, transaction, account, permit)
         }
+        precondition(transaction.routing.check == nil, "only a step checks the keys of a moving slot")
         if let sole {
             hop(index, transaction, to: sole, in: base.outbox.lane(to: sole, permit))
         } else {
