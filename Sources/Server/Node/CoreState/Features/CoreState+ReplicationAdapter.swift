@@ -147,8 +147,10 @@ extension CoreState {
     package mutating func holdReplyForReplicas(_ index: ConnectionIndex, for command: CommandID? = nil)
         -> Progress?
     {
-        if needsNoReplicas(index, command) { return nil }
-        guard clients.connections[index].flags.isDisjoint(with: [.awaitsReplicas, .executing]) else {
+        if needsNoReplicas(index, command) || clients.connections[index].flags.contains(.executing) {
+            return nil
+        }
+        guard !clients.connections[index].flags.contains(.awaitsReplicas) else {
             replication.noteHeldWrite(of: clients.connections[index].socket)
             return nil
         }
