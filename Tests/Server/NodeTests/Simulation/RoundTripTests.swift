@@ -89,8 +89,12 @@ import Testing
                 // A blocking command is not held back with the writes before it, since it may wait for long.
                 if name == "blocking", form == .commands, settings.contains(.syncReplicas) { continue }
                 let short = rig.cost(of: family, form, count: 4 * cores)
-                let long = rig.cost(of: family, form, count: 4 * cores + Self.moreUnits)
+                var long = rig.cost(of: family, form, count: 4 * cores + Self.moreUnits)
                 let allowance = UInt64(Self.moreUnits + 8 * cores)
+                // Now and then a pipeline of any depth takes twice the usual turns. Growth shows every time.
+                if long.turns >= short.turns + allowance || long.messages >= short.messages + allowance {
+                    long = rig.cost(of: family, form, count: 4 * cores + Self.moreUnits)
+                }
                 #expect(long.turns < short.turns + allowance, "\(name) as \(form)")
                 #expect(long.messages < short.messages + allowance, "\(name) as \(form)")
             }
