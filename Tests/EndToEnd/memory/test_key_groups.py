@@ -154,7 +154,9 @@ def test_a_group_above_its_max_evicts_only_its_own_keys(start, policy, count):
     fill(node, "a:", 800, "EX", 1000)
     group = settles(node, "a", MIB)
     assert group["bytes"] > 0.8 * MIB and group["keys"] + group["evicted"] == 800
-    assert (groups(node)["other"]["keys"], int(node.info("stats")["evicted_keys"])) == (300, group["evicted"])
+    # The group goes on evicting until it is a little below its max.
+    wait_for(lambda: int(node.info("stats")["evicted_keys"]) == groups(node)["a"]["evicted"], "keys outside the group are evicted")
+    assert groups(node)["other"]["keys"] == 300
     ask(node, "CONFIG", "SET", "key-group", "a a: max 100kb")
     assert settles(node, "a", 100 * KIB)["keys"] > 0
     assert_exact(node)
