@@ -56,6 +56,12 @@ static void *resize_block(coronet_lua *lua, void *block, size_t size) {
     return spare;
 }
 
+static void free_spare_blocks(coronet_lua *lua) {
+    for (size_t class = 0; class < size_classes; class++) {
+        while (lua->spare_blocks[class]) free(resize_block(lua, NULL, class_bytes(class)));
+    }
+}
+
 static void *allocate(void *context, void *block, size_t old_size, size_t size) {
     coronet_lua *lua = context;
     if (size == 0) {
@@ -137,11 +143,14 @@ static void collect_garbage(coronet_lua *lua) {
     lua->limit = SIZE_MAX;
     if (lua_cpcall(lua->state, collect, NULL) != 0) lua_pop(lua->state, 1);
     lua->limit = limit;
-    lua->used_after_trim = lua->used;
+    // They lie all over a large script's heap, and each would keep a page of it resident.
+    free_spare_blocks(lua);
+    lua->used_after_trim = lua->used_max = lua->used;
 }
 
 void coronet_lua_trim(coronet_lua *lua, size_t garbage_bytes_kept) {
-    if (lua->used <= 2 * lua->used_after_trim + garbage_bytes_kept && lua->used <= lua->limit / 2) return;
+    size_t most = lua->used > lua->used_max ? lua->used : lua->used_max;
+    if (most <= 2 * lua->used_after_trim + garbage_bytes_kept && lua->used <= lua->limit / 2) return;
     char *bytes = allocate(lua, lua->bytes, lua->byte_capacity, buffer_bytes_kept);
     if (bytes) {
         lua->bytes = bytes;
@@ -164,9 +173,11 @@ void machine_yield(coronet_lua *lua, coronet_lua_event event) {
 
 static void tick(lua_State *L, lua_Debug *unused) {
     (void)unused;
-    machine_of(L)->bytes_allocated = 0;
+    coronet_lua *lua = machine_of(L);
+    lua->bytes_allocated = 0;
+    if (lua->used > lua->used_max) lua->used_max = lua->used;
     lua_sethook(L, tick, LUA_MASKCOUNT, instructions_per_tick);
-    machine_yield(machine_of(L), coronet_lua_ticked);
+    machine_yield(lua, coronet_lua_ticked);
 }
 
 // The error handler: makes any error value the text of an error reply, which says where it was raised.
@@ -280,9 +291,7 @@ void coronet_lua_close(coronet_lua *lua) {
     lua->limit = SIZE_MAX;
     if (lua->state) lua_close(lua->state);
     if (lua->fiber) coronet_fiber_close(lua->fiber);
-    for (size_t class = 0; class < size_classes; class++) {
-        while (lua->spare_blocks[class]) free(resize_block(lua, NULL, class_bytes(class)));
-    }
+    free_spare_blocks(lua);
     free(lua->bytes);
     free(lua->words);
     free(lua);

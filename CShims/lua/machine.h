@@ -25,6 +25,8 @@ struct coronet_lua {
     bool for_functions, is_loading;
     // Lua's heap and the two buffers below.
     size_t used, limit, used_after_trim;
+    // The most that a tick has seen in use since the last trim.
+    size_t used_max;
     // Small blocks that Lua has freed, as a linked list per size class.
     void *spare_blocks[size_classes];
     size_t spare_bytes;
