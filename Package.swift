@@ -178,7 +178,7 @@ let package = Package(
         module("Engine/Reactor", ["CShims", containers], for: .speed),
         module("Engine/SimulatedIO", ["Reactor"], for: .speed),
         module("Engine/CacheTables", ["Wire"], for: .speed),
-        module("Engine/Keyspace", ["CacheTables", "Memory"], for: .speed),
+        module("Engine/Keyspace", ["Bounds", "CacheTables", "Memory"], for: .speed),
         module(
             "Engine/Durability", ["CShims", "CacheTables", "Keyspace", "Wire"], for: .speed,
             exclude: ["Recovery/Recovery.md"]),

@@ -11,10 +11,12 @@ extension Call {
         }
     }
 
-    /// Whether the call may pin its values through `Shard.pins`: an MGET, an MCREAD, or a GET in a transaction.
+    /// Whether the call may pin its values through `Shard.pins`: an MGET, a Memcached retrieval, or a GET in a transaction.
     @inlinable package var pinsValues: Bool {
         switch command {
-        case .mget, .mcread: flags.rawValue & CallFlags.mayBlock.rawValue == 0
+        case .mget, .mcread, .mcalter: flags.rawValue & CallFlags.mayBlock.rawValue == 0
+        // Without a data block it is an `mg` that may store a placeholder.
+        case .mcstore: arguments.count == 4 && flags.rawValue & CallFlags.mayBlock.rawValue == 0
         case .get: flags.rawValue & CallFlags.holdsKeys.rawValue != 0
         default: false
         }
@@ -110,7 +112,8 @@ extension ReplyWriter {
     fileprivate mutating func value(of id: EntryID, in shard: inout Shard, mayPin: Bool) -> ValuePin? {
         do {
             let value = shard.value(of: id)
-            guard value.byteCount >= ValuePin.byteCountMin, mayPin, buffer.count &+ value.byteCount <= limit
+            guard shard.prefersPin(for: value.byteCount, behind: buffer.count), mayPin,
+                buffer.count &+ value.byteCount <= limit
             else {
                 bulk(value)
                 return nil

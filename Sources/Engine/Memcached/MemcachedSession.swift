@@ -76,8 +76,8 @@ package struct MemcachedSession: ~Copyable {
 
     /// Bytes received that are not translated yet.
     package var pendingBytes: Int { pending.count - pendingStart }
-    /// The memory that holds an incomplete request, and the request's full length; that is 0 until it is known.
-    package var arrivingRequest: (bufferBytes: Int, length: Int) { (pending.capacity, needed) }
+    /// The full length of an incomplete request; 0 until it is known.
+    package var arrivingLength: Int { needed }
     /// Bytes of memory held.
     package var capacity: Int {
         pending.capacity + expected.capacity * MemoryLayout<Expectation>.stride + keptKeys.capacity
@@ -95,7 +95,16 @@ package struct MemcachedSession: ~Copyable {
     /// Appends the Memcached responses for whole RESP2 replies, which come in the order of the commands. An error that answers
     /// no command, such as the refusal of the connection, is passed on.
     package mutating func translateReplies(_ replies: RawSpan, into text: inout ByteBuffer) {
-        var start = 0
+        var none: [OmittedValue] = []
+        translateReplies(replies, omitting: &none, into: &text)
+    }
+
+    /// The same for replies that lack some values. Those are in order, and get their places in `text`.
+    package mutating func translateReplies(
+        _ replies: RawSpan, omitting values: inout [OmittedValue], into text: inout ByteBuffer
+    ) {
+        var (start, value) = (0, 0)
+        var nextOffset = values.first?.offset ?? .max
         while start < replies.byteCount {
             let mark = Unicode.Scalar(replies.byte(at: start))
             var (end, length) = (start &+ 1, 0)
@@ -104,6 +113,18 @@ package struct MemcachedSession: ~Copyable {
                     byte &- 0x30 <= 9 && length >= 0 && length < 1 << 40
                     ? length &* 10 &+ Int(byte &- 0x30) : -1
                 end &+= 1
+            }
+            if mark == "$", nextOffset <= end &+ 2 &+ length {
+                let bodyEnd = end + 2 + length - values[value].byteCount
+                let count = text.count
+                answer(
+                    mark, replies.extracting(end + 2..<bodyEnd), omitting: values[value].byteCount,
+                    into: &text)
+                let trailer = speaksBinary ? 0 : bodyEnd - nextOffset
+                values[value].offset = text.count > count ? text.count - trailer : nil
+                (start, value) = (bodyEnd + 2, value + 1)
+                nextOffset = values.dropFirst(value).first?.offset ?? .max
+                continue
             }
             var body = (start &+ 1)..<end
             if mark == "$", length >= 0, length <= replies.byteCount &- end &- 2 {
@@ -126,7 +147,9 @@ package struct MemcachedSession: ~Copyable {
     }
 
     @inline(__always)
-    private mutating func answer(_ mark: Unicode.Scalar, _ body: RawSpan, into text: inout ByteBuffer) {
+    private mutating func answer(
+        _ mark: Unicode.Scalar, _ body: RawSpan, omitting omitted: Int = 0, into text: inout ByteBuffer
+    ) {
         guard answered < expected.count else {
             if isBinary == true { return BinaryResponse().write(error: body, into: &text) }
             return Self.relay(mark, body, into: &text)
@@ -159,7 +182,8 @@ package struct MemcachedSession: ~Copyable {
         case .binary(let response):
             let key = answeredKeyBytes..<(answeredKeyBytes + response.keptKeyLength)
             answeredKeyBytes = key.upperBound
-            response.write(mark, body, keptKey: keptKeys.bytes.extracting(key), into: &text)
+            response.write(
+                mark, body, omitting: omitted, keptKey: keptKeys.bytes.extracting(key), into: &text)
         }
     }
 

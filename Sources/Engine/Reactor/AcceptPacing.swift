@@ -37,7 +37,17 @@ package struct AcceptPacing {
     /// Since the queue was last emptied.
     private var accepts = 0
 
+    /// From the first pause until the overload has ended.
+    package private(set) var isShedding = false
+
     package init() {}
+
+    /// For the log, when `isShedding` has changed.
+    package var notice: String {
+        isShedding
+            ? "overloaded: many clients have left before their replies, so new connections are accepted slowly"
+            : "no longer overloaded: new connections are accepted at once"
+    }
 
     /// While it is not, `choose` has nothing to say.
     @inline(__always)
@@ -60,6 +70,7 @@ package struct AcceptPacing {
 
     /// At the end of a turn that has left the requests of `waiting` connections to the next.
     package mutating func choose(at now: Instant, waiting: Int) -> Action? {
+        defer { isShedding = if case .paused = phase { true } else { isShedding && isOverloaded } }
         let nextLook = now.advanced(byMillis: Self.pauseMillis)
         switch phase {
         case .calm: return nil

@@ -77,7 +77,7 @@ package protocol RingDriver: FileDriver, ~Copyable {
     /// comes with whatever ends the turn. Whoever has something to do as soon as it is sent says `isAwaited`.
     mutating func send(_ socket: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool)
 
-    /// Sends several pieces of memory as one awaited send. Not for encrypted sockets.
+    /// Sends several pieces of memory as one awaited send.
     mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer])
 
     /// Tells the peer that no more bytes will come, and goes on receiving. No send may be in flight, or follow.

@@ -6,6 +6,7 @@ struct WarnedCounts {
     var connectionsRejected: UInt64 = 0
     var acceptsFailed: UInt64 = 0
     var outputLimitDisconnections: UInt64 = 0
+    var stallDisconnections: UInt64 = 0
 }
 
 extension Administration {
@@ -35,6 +36,12 @@ extension Administration {
             lines.append("\(failed) connections could not be accepted: \(reason)")
         }
         if closed > 0 { lines.append("\(closed) clients closed: see client-output-buffer-limit") }
+        let stalled = Self.growth(of: counters.stallDisconnections, since: &warned.stallDisconnections)
+        if stalled > 0 {
+            lines.append(
+                "\(stalled) clients closed: they stalled in a large request or reply while others waited for room"
+            )
+        }
         return lines
     }
 

@@ -43,11 +43,11 @@ package struct CoreMemory {
     /// For `maxmemory`.
     package internal(set) var whole: Evictor
     package internal(set) var groups = GroupLimits()
-    /// Bytes of the connections and their buffers, as of the last count.
+    /// Bytes that count toward the limit beside the shard, as of the last count: the connections without their buffers, scripts and tables.
     package private(set) var clientBytes = 0
-    /// Bytes besides them of a large request that is still arriving. No key goes for it before it is admitted.
-    package private(set) var arrivingBytes = 0
-    /// The part of both that the connections themselves take, without spare buffers, scripts and tables.
+    /// Bytes in flight, for which no key is evicted.
+    package private(set) var bufferBytes = 0
+    /// The part of both that the connections themselves take, without scripts and tables.
     package private(set) var connectionBytes = 0
     /// The part of `clientBytes` that scripts and functions take.
     package var scriptBytes = 0
@@ -66,14 +66,13 @@ package struct CoreMemory {
     var shardLevel = ShardLevel()
     /// What `keepAddressSpace` could not evict last time, because all keys were locked.
     var lockedOutBytes = 0
-    /// When `clientBytes` was counted; nil if connections have closed since.
-    private var clientsCountedAt: Instant? = Instant(nanoseconds: 0)
+    /// When `clientBytes` was counted.
+    private var clientsCountedAt = Instant(nanoseconds: 0)
     /// `publishedBytes` when the peak was last updated.
     private var bytesAtPeakUpdate = 0
 
     /// Growth after which the peak is updated before the next tick: large values come and go within a second.
     private static var growthWorthNoting: Int { Bound.varied(1 << 20, atLeast: 256) }
-    private static var arrivingBytesMin: Int { Bound.varied(64 << 10, atLeast: 128) }
     /// While keys are evicted, the clients' bytes are counted at least so often.
     private static var countNanos: UInt64 { Bound.varied(10_000_000, atLeast: 50_000) }
 
@@ -198,20 +197,16 @@ package struct CoreMemory {
     // MARK: Clients
 
     /// - Parameters:
-    ///   - bytes: of the connections, `arriving` included.
+    ///   - bytes: of the connections, without their `buffers`.
     ///   - spare: what counts with them and belongs to no connection.
-    package mutating func setClientBytes(_ bytes: Int, arriving: Int = 0, spare: Int, at instant: Instant) {
-        arrivingBytes = arriving >= Self.arrivingBytesMin ? arriving : 0
-        (clientBytes, connectionBytes, clientsCountedAt) = (bytes - arrivingBytes + spare, bytes, instant)
-        whole.bytesBesideKeys = clientBytes
+    package mutating func setClientBytes(_ bytes: Int, buffers: Int = 0, spare: Int, at instant: Instant) {
+        (clientBytes, bufferBytes, connectionBytes) = (bytes + spare, buffers, bytes + buffers)
+        (whole.bytesBesideKeys, clientsCountedAt) = (clientBytes, instant)
     }
 
-    package mutating func clientClosed() { clientsCountedAt = nil }
-
-    /// Whether the clients must be counted again before keys are evicted. Input that arrives faster than it is executed takes memory
-    /// for some milliseconds only, and no key should go for it after that.
+    /// Whether `clientBytes` must be counted again before keys are evicted: no key should go for what has been freed since.
     package func needsClientCount(at instant: Instant) -> Bool {
-        clientsCountedAt.map { instant.nanoseconds(since: $0) > Self.countNanos } ?? true
+        instant.nanoseconds(since: clientsCountedAt) > Self.countNanos
     }
 
     // MARK: Other cores

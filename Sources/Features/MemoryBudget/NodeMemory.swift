@@ -4,7 +4,7 @@ import Synchronization
 
 /// One core's memory, or the sum over several. The last two are kept only under a limit.
 struct MemoryUse: Equatable {
-    /// Bytes used by the shard and the clients.
+    /// Bytes used by the shard and what counts with it.
     var used = 0
     /// Bytes backing the shard: in use, between blocks, or free but kept.
     var committed = 0
@@ -37,6 +37,7 @@ final class MemoryPanel: Sendable {
 package final class NodeMemory: Sendable {
     let panels: [MemoryPanel]
     let eviction: NodeEviction
+    package let flight = NodeFlight()
     let groups: NodeGroupLimits
     /// The memory limit of the process's cgroup.
     let containerBytes: Int

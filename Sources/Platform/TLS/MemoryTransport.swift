@@ -38,7 +38,12 @@ struct MemoryTransport: ~Copyable {
     }
 
     mutating func trimOutput() {
-        if taken.capacity > Self.keptBytesMax { taken = ByteBuffer() }
+        // One buffer is enough while nothing is in flight.
+        if output.isEmpty, taken.capacity > output.capacity {
+            taken.removeAll()
+            swap(&taken, &output)
+        }
+        taken = ByteBuffer()
         if output.capacity > Self.keptBytesMax, output.isEmpty { output = ByteBuffer() }
     }
 

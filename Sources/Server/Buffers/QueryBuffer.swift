@@ -46,7 +46,7 @@ package struct QueryBuffer: ~Copyable {
 
     package mutating func append(_ bytes: RawSpan) { buffer.append(bytes) }
 
-    /// Goes on in another buffer, which holds nothing yet.
+    /// Goes on in another buffer, behind what that holds.
     package mutating func move(into other: consuming ByteBuffer) {
         other.append(buffer.bytes.from(start))
         self = QueryBuffer(other, from: 0)

@@ -19,7 +19,7 @@ import Wire
 /// as it is more than what is still there.
 ///
 /// Bound: `window` places. Replies of other cores cannot be held back once they are asked for, so a connection
-/// begins with few and gets twice as many each time all have been answered; large replies make the window small, and large
+/// begins with few and gets twice as many each time it has used them; large replies make the window small, and large
 /// requests under way fill it.
 @usableFromInline
 package struct ReplyOrder: ~Copyable {
@@ -77,9 +77,6 @@ package struct ReplyOrder: ~Copyable {
     package var bytesKept: Int {
         parked.capacity + places.capacity * MemoryLayout<Place>.stride + Int(awaitedBytes)
     }
-
-    /// The part of that which is a large request on its way to another core; else 0.
-    package var largeRequestBytes: Int { awaitedBytes >= ByteBuffer.mappedMin ? Int(awaitedBytes) : 0 }
 
     /// Bytes of the requests that other cores have not answered.
     package var requestBytes: Int { Int(awaitedBytes) }
@@ -247,9 +244,9 @@ package struct ReplyOrder: ~Copyable {
                 places = UniqueArray()
                 lastDepth = UInt8(clamping: (end + Self.depthStep - 1) / Self.depthStep)
             }
+            if 2 * end > window { window = min(UInt16(Self.capacity), 2 * window) }
             (head, end) = (0, 0)
             heldBackUntil = nil
-            window = min(UInt16(Self.capacity), 2 * window)
             parked.removeAll(keepingCapacity: parked.capacity <= Bound.varied(4096, atLeast: 1))
         } else if head > max(Self.placesLeftMax, count) {
             places.removeSubrange(0..<head)

@@ -2,7 +2,7 @@ import Hooks
 import Keyspace
 import Wire
 
-/// A large value that a shard has pinned for a reply, and the core that has to end the pin.
+/// A value that a shard has pinned for a reply, and the core that has to end the pin.
 package struct PinnedValue: Sendable {
     package let pin: ValuePin
     package let owner: CoreID
@@ -67,8 +67,8 @@ package struct BatchPins: Sendable {
         /// Of the replies that wait in `ReplyOrder`, by ticket.
         var parked: [UInt32: [PinnedValue]] = [:]
         var queued: [PinnedValue] = []
-        /// In flight or dropped.
-        var leaving: [PinnedValue] = []
+        var sending: [PinnedValue] = []
+        var dropped: [PinnedValue] = []
         @usableFromInline var parkedBytes = 0
         @usableFromInline var queuedBytes = 0
         @usableFromInline var sendingBytes = 0
@@ -87,9 +87,6 @@ package struct BatchPins: Sendable {
     /// Bytes that belong into the buffer in flight.
     @inlinable package var sendingBytes: Int { values?.sendingBytes ?? 0 }
     package var byteCount: Int { parkedBytes + queuedBytes + sendingBytes }
-
-    /// Where the frame of the first value ends in the reply buffer.
-    package var firstFrameEnd: Int? { values?.queued.first.map { $0.offset + Int($0.pin.trailerBytes) } }
 
     /// Adds the values of a reply that begins at this offset of the reply buffer, behind all others.
     package mutating func add(_ pinned: [PinnedValue], at start: Int) {
@@ -115,30 +112,35 @@ package struct BatchPins: Sendable {
     /// The replies are discarded, and nothing more is sent.
     package mutating func dropQueued() {
         guard let values else { return }
-        values.leaving += values.queued + values.parked.values.joined()
+        values.dropped += values.queued + values.parked.values.joined()
         (values.queued, values.queuedBytes, values.parked, values.parkedBytes) = ([], 0, [:], 0)
     }
 
-    /// So many bytes have left the front of the reply buffer. Returns their values, whose pins the caller has to end.
-    package mutating func take(before count: Int) -> [PinnedValue] {
-        guard let values else { return [] }
-        let taken = Array(values.queued.prefix { $0.offset < count })
-        values.queued = values.queued.dropFirst(taken.count).map { $0.moved(by: -count) }
-        values.queuedBytes -= taken.byteCount
-        if byteCount == 0, values.leaving.isEmpty { self.values = nil }
-        return taken
+    /// So many bytes have left the front of the reply buffer, and are in flight.
+    package mutating func beginSend(of count: Int) {
+        guard let values else { return }
+        values.sending = Array(values.queued.prefix { $0.offset < count })
+        values.queued = values.queued.dropFirst(values.sending.count).map { $0.moved(by: -count) }
+        values.sendingBytes = values.sending.byteCount
+        values.queuedBytes -= values.sendingBytes
     }
 
-    /// The front of the reply buffer has become `inFlight`. Returns what to send; nil if that is only `inFlight`.
-    @unsafe package mutating func beginSend(of inFlight: borrowing ByteBuffer) -> [UnsafeRawBufferPointer]? {
-        let (frames, taken) = (unsafe inFlight.unsafeBytes, take(before: inFlight.count))
-        guard !taken.isEmpty else { return nil }
-        if values == nil { values = Values() }
-        values?.leaving += taken
-        values?.sendingBytes += taken.byteCount
+    /// The values that belong into the buffer in flight.
+    package var sending: [PinnedValue] { values?.sending ?? [] }
+
+    /// That buffer has been rewritten, and has places for these of its values. The caller ends the pins of the others.
+    package mutating func replaceSending(with kept: [PinnedValue]) {
+        values?.sending = kept
+        values?.sendingBytes = kept.byteCount
+        if byteCount == 0, values?.dropped.isEmpty == true { values = nil }
+    }
+
+    /// What to send: the buffer in flight, with its values in their places.
+    @unsafe package func parts(of inFlight: borrowing ByteBuffer) -> [UnsafeRawBufferPointer] {
+        let frames = unsafe inFlight.unsafeBytes
         var parts: [UnsafeRawBufferPointer] = unsafe []
         var start = 0
-        for value in taken {
+        for value in sending {
             unsafe parts.append(UnsafeRawBufferPointer(rebasing: frames[start..<value.offset]))
             // The address holds until the pin ends.
             let pin = value.pin
@@ -153,8 +155,8 @@ package struct BatchPins: Sendable {
     package mutating func endSend(isClosed: Bool) -> [PinnedValue] {
         if isClosed { dropQueued() }
         guard let values else { return [] }
-        let ended = values.leaving
-        (values.leaving, values.sendingBytes) = ([], 0)
+        let ended = values.sending + values.dropped
+        (values.sending, values.dropped, values.sendingBytes) = ([], [], 0)
         if byteCount == 0 { self.values = nil }
         return ended
     }

@@ -23,8 +23,7 @@ package struct RequestBuffers: ~Copyable {
     /// The fewest buffers that lay here since the last trimming: so many were not needed.
     private var restedCount = 0
 
-    /// The clients' buffers take much of `maxmemory`. One that is lent then gives up what its request does not need, which displaces
-    /// data and is not counted on its way to another core.
+    /// Under a memory limit, a buffer that is lent gives up what its request does not need.
     package var isScarce = false
 
     package init() {}

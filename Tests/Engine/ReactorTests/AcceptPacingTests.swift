@@ -24,7 +24,9 @@ struct AcceptPacingTests {
         #expect(pacing.choose(at: at(10), waiting: 7) == .resume)
         #expect(pacing.choose(at: at(20), waiting: 8) == .pause)
         #expect(pacing.choose(at: at(30), waiting: 0) == .resume)
+        #expect(pacing.isShedding)
         #expect(pacing.choose(at: at(2030), waiting: 0) == nil)
+        #expect(!pacing.isShedding)
         #expect(pacing.choose(at: at(2040), waiting: 100) == nil)
     }
 

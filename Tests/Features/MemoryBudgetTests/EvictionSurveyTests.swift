@@ -65,13 +65,7 @@ struct EvictionSurveyTests {
     }
 
     @Test(arguments: [(32 << 20, 30 << 20), (100 << 20, 96 << 20), (1000, 1 << 20)])
-    func onlyTheLargestAndOversizedRequestsCostNoKeys(limit: Int, largest: Int) {
+    func theLargestValueIsNearlyTheLimit(limit: Int, largest: Int) {
         #expect((largest - 512...largest).contains(Thresholds(limit).largestValue))
-        var arriving = ArrivingRequests(limit: limit)
-        for (bytes, awaited) in [(10, -1), (500, largest - 512), (7, largest + 1), (20, 5), (8, largest + 1)]
-        {
-            arriving.add(bytes, awaiting: awaited)
-        }
-        #expect(arriving.bytes == 515)
     }
 }

@@ -169,12 +169,10 @@ struct MemoryBudgetTests {
         #expect(answers.first == .wait && answers.last == .refuse)
     }
 
-    @Test func clientsAreCountedAgainAfterAWhileOrAClose() {
+    @Test func clientsAreCountedAgainAfterAWhile() {
         var memory = core(limit: 1000)
         memory.setClientBytes(1, spare: 0, at: moment.instant)
         #expect(!memory.needsClientCount(at: moment.instant.advanced(byMillis: 10)))
         #expect(memory.needsClientCount(at: moment.instant.advanced(byMillis: 11)))
-        memory.clientClosed()
-        #expect(memory.needsClientCount(at: moment.instant))
     }
 }

@@ -11,6 +11,11 @@ struct MemoryPressureTests {
         #expect(debt(991_000) > 980 && debt(991_000) < 1_020)
         #expect(debt(1_000_000) == 1_500 && debt(2_000_000) == 1_500)
         #expect(MemoryPressure(limit: 1_000_000, used: 999_000).debt(forGrowth: -5) == 0)
+        #expect(
+            MemoryPressure(limit: 1_000_000, used: 960_000).debt(forGrowth: 1_000, idleBytes: 30_000)
+                == debt(990_000))
+        #expect(
+            MemoryPressure(limit: 1_000_000, used: 950_000).debt(forGrowth: 1_000, idleBytes: 500_000) == 0)
     }
 
     @Test func theLimitItselfIsNotOver() {

@@ -111,7 +111,7 @@ struct Scenario: Sendable, CustomStringConvertible {
         case .watches, .longTransactions: return self[.transactions]
         case .computedKeys, .slowScripts: return self[.scripts]
         case .busyReplies: return self[.slowScripts]
-        // A script copies what it reads, and copies count toward `maxmemory`.
+        // These need memory that counts toward `maxmemory`, or a limit of their own.
         case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .idleTracker, .snapshots:
             return !self[.largeReads]
         // Without its replies, nobody knows which requests were refused halfway.

@@ -254,11 +254,8 @@ final class Simulation {
             let used = digest == nil
                 ? Int(try info(from: admin)["used_memory"] ?? "") : primary.node.usedBytes
         else { return }
-        // Room for the buffers of requests that hold no copy of a value.
-        let room =
-            scenario[.largeReads]
-            ? used / 8 + 150_000 * (scenario.cores + scenario.clients)
-            : random.pick([20_000, 100_000, 400_000]) * scale
+        // Under `largeReads` the data just fits, and there is no room for any buffer.
+        let room = scenario[.largeReads] ? used / 8 : random.pick([20_000, 100_000, 400_000]) * scale
         try require("CONFIG", "SET", "maxmemory", "\(used + room)")
         history.memory.limit = used + room
     }

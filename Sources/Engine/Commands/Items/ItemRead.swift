@@ -42,7 +42,7 @@ enum ItemRead {
 
 extension Executor {
     /// Reads one more key of a `get`, which has been admitted with an earlier one. False if the key has to run as a call of its own, because
-    /// somebody observes it.
+    /// somebody observes it. A pinned value is left in `shard.pins`.
     package static func getLaterItem(
         _ key: RawSpan, _ hash: KeyHash, in database: DatabaseIndex, at now: UnixMillis,
         on shard: inout Shard,
@@ -55,7 +55,7 @@ extension Executor {
             return true
         }
         if item.isString {
-            reply.item(item.id, of: &shard, key: key, flags: item.clientFlags, version: nil)
+            reply.item(item.id, of: &shard, key: key, flags: item.clientFlags, version: nil, opensPins: true)
         } else {
             reply.error(CommandError.wrongKindText)
         }
@@ -72,12 +72,16 @@ extension ReplyWriter {
     }
 
     /// The response to a retrieval that has found a value.
+    /// - Parameter opensPins: the value may be pinned although `shard.pins` is nil.
     @inline(__always)
-    mutating func item(_ id: EntryID, of shard: inout Shard, key: RawSpan, flags: UInt32, version: UInt64?) {
+    mutating func item(
+        _ id: EntryID, of shard: inout Shard, key: RawSpan, flags: UInt32, version: UInt64?,
+        opensPins: Bool = false
+    ) {
         let start = buffer.count
         do {
             let value = shard.value(of: id)
-            let isBare = framing != .resp && value.byteCount < ValuePin.byteCountMin
+            let isBare = framing != .resp && !shard.prefersPin(for: value.byteCount, behind: start)
             guard !isBare || framing == .memcachedText else {
                 BinaryResponse.writeHit(
                     key: key.extracting(first: framing == .memcachedBinaryWithKey ? key.byteCount : 0),
@@ -97,6 +101,7 @@ extension ReplyWriter {
             }
         }
         buffer.append(word: 0x0A0D, length: 2)
+        if opensPins { shard.pins = [] }
         endItem(from: start, showing: id, of: &shard)
     }
 
@@ -106,9 +111,10 @@ extension ReplyWriter {
         var length = buffer.count - start
         if let shown { length += shard.value(of: shown).byteCount + 2 }
         guard start + length <= limit else { return exceedLimit() }
-        let isBare = framing == .memcachedText && length < ValuePin.byteCountMin
+        let prefersPin = shard.prefersPin(for: length, behind: start)
+        let isBare = framing == .memcachedText && !prefersPin
         if isBare { framing = .resp } else { buffer.insertBulkHeader(length, at: start) }
-        if length >= ValuePin.byteCountMin, shard.pins != nil, let shown, var pin = shard.pin(shown) {
+        if prefersPin, shard.pins != nil, let shown, var pin = shard.pin(shown) {
             pin.trailerBytes = 4
             buffer.appendLine("\r\n")
             return place(pin, of: &shard)

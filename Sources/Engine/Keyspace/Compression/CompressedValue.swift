@@ -28,6 +28,11 @@ extension EntryHeader {
 
     /// One test for the usual string. The bit that all forms share stands in for `isCompressed`.
     var isShortAndPlain: Bool { word & (4 | UInt64(Self.long) << 8) == 0 }
+    /// The same of a string that is too short to be pinned, in one test.
+    var isPlainStringToCopy: Bool {
+        word & (0xF4 | UInt64(Self.long) << 8 | ~UInt64(truncatingIfNeeded: ValuePin.byteCountMin &- 1) << 48)
+            == 0
+    }
     /// One test for the usual entry, which has no trees, no tag list, no decoder and no fields with deadlines.
     var mayHoldReferences: Bool { word & (4 | 8 | UInt64(Self.tagList) << 8) != 0 }
 

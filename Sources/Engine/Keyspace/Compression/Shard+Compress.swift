@@ -35,7 +35,7 @@ extension Shard {
     /// Nil for a collection, and for a string that is pinned.
     package func form(of id: EntryID) -> StringForm? {
         let entry = entry(id)
-        guard entry.header.kind == .string, !(entry.header.isLong && arena.isPinned(id.handle)) else {
+        guard entry.header.kind == .string, !isPinned(id) else {
             return nil
         }
         guard entry.header.isCompressed else { return entry.header.form == .rejected ? .rejected : .plain }

@@ -8,6 +8,7 @@
 /// ```
 /// - *Time* is counted in insertions, not seconds: a key ages only while other keys compete for its memory. A tick is as many
 ///   insertions as a 4096th of the keys, or at least one. So the 20 bits wrap when the cache has been filled 256 times.
+///   Memcached clients can ask when a key was last used. For them each second takes a tick too (`AccessTimeline`).
 /// - A *newcomer* that is used again becomes a resident. As long as newcomers take more than a sixteenth of the samples,
 ///   the oldest newcomer is evicted. So a scan displaces at most a sixteenth of the cache.
 /// - *Hits* count to 7 and are halved whenever twice as many keys as the cache holds have been inserted since the key's last use.
@@ -100,13 +101,15 @@ struct AccessHistory {
     /// - Parameter ghost: the hits that the ghost table had for the key; nil if it had none.
     mutating func entered(ghostHits ghost: UInt32?) -> UInt32 {
         insertions &+= 1
-        if insertions >= insertionsPerTick {
-            insertions = 0
-            ticks &+= 1
-            if isContested, contestedTicks < Self.tickMask { contestedTicks += 1 }
-        }
+        if insertions >= insertionsPerTick { tick() }
         guard let ghost else { return stamp | Self.newcomer }
         return stamp | min(ghost + 1, Self.hitsMax)
+    }
+
+    @inline(__always) mutating func tick() {
+        insertions = 0
+        ticks &+= 1
+        if isContested, contestedTicks < Self.tickMask { contestedTicks += 1 }
     }
 
     private var stamp: UInt32 { (UInt32(truncatingIfNeeded: ticks) & Self.tickMask) << 4 }

@@ -12,6 +12,7 @@ struct EvictionState: ~Copyable {
     /// How many more victims the last pass has sampled for, and when that was.
     private var sampled = (choices: 0, at: UnixMillis(rawValue: 0))
     var history = AccessHistory()
+    var timeline = AccessTimeline()
     var lottery = DatabaseLottery()
     /// The entry that was written last, if it is still there.
     var newest = Handle.none

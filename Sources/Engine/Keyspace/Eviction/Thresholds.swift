@@ -68,7 +68,7 @@
     /// Where eviction begins, so that a write rarely has to wait for it.
     @inlinable package var evictionStart: Int { limit - limit / 20 }
     /// Pages beyond this are compacted at full effort. The 2 MiB are for partly filled slabs.
-    @inlinable package var compactionStart: Int { limit + limit / 128 + (2 << 20) }
+    @inlinable package var compactionStart: Int { limit - limit / 64 + (2 << 20) }
     /// A turn that stores more has keys evicted only down to the limit, since the next victim could be the new value itself.
     @inlinable package var hugeGrowth: Int { limit / 2 }
     /// The most debt that is dealt to a core at a time. Each core holds back less than that.
@@ -105,8 +105,6 @@
     package var residentMax: Int { limit + limit / 16 }
     /// A core keeps so much in unused buffers for large requests, beside the limit: at least what two values of 2 MiB need.
     package var unusedBuffers: Int { max(limit / 16 / cores, min(limit / 12, 5 << 20)) }
-    /// Clients' buffers beyond this are cut to what their requests need.
-    package var scarceBuffers: Int { limit / cores / 8 }
 
     // MARK: A shard's address space
 

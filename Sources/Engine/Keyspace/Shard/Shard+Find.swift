@@ -21,7 +21,7 @@ extension Shard {
         guard let id = lookUp(key, hash, in: index, at: now, mode) else { return nil }
         let entry = Entry(id.handle, arena.addresses)
         let header = entry.header
-        guard header.isString, header.isShortAndPlain else {
+        guard header.isPlainStringToCopy else {
             other = id
             return nil
         }

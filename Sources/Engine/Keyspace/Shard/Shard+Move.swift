@@ -86,7 +86,7 @@ extension Shard {
         let length = old.byteCount(named: key)
         let size = arena.blockBytes(for: length)
         // Under another key a pinned value may need another place in its block.
-        if old.header.isLong, arena.isPinned(id.handle), length != old.byteCount {
+        if isPinned(id), length != old.byteCount {
             return arena.allocate(length, heap: databases[database].heap)
         }
         let mayStay = origin == database || size > BlockSize.slabMax

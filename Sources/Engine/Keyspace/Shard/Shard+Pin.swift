@@ -1,6 +1,8 @@
+import Bounds
 import Memory
 
-// A large string is sent to a client from its own block, which is pinned until the send has ended.
+// A large string is sent to a client from its own block, which is pinned until the send has ended. So is a smaller one, if there is
+// no room for its copy.
 //
 //     a write that                                     gets
 //     frees the block (DEL, expiry, eviction, flush)   the room only after the pin; the block stops counting at once
@@ -15,8 +17,10 @@ import Memory
     fileprivate let address: UInt
     package let byteCount: Int
 
+    /// A shorter value takes little more memory than its pin would.
+    @inlinable package static var byteCountMin: Int { Bound.varied(512, atLeast: 8) }
     /// Shorter values are cheaper to copy.
-    @inlinable package static var byteCountMin: Int { 64 << 10 }
+    @inlinable package static var byteCountWorth: Int { 64 << 10 }
 
     package var bytes: RawSpan {
         @_lifetime(borrow self)
@@ -45,6 +49,19 @@ extension Shard {
     /// Bytes of the pinned blocks whose keys are gone. `usedBytes` does not count them.
     package var orphanedPinnedBytes: Int { arena.orphanBytes }
 
+    /// Whether a value should be pinned rather than copied behind so many bytes of replies.
+    @inline(__always)
+    package func prefersPin(for byteCount: Int, behind replyBytes: Int) -> Bool {
+        byteCount >= ValuePin.byteCountMin
+            && (byteCount >= ValuePin.byteCountWorth || replyBytes &+ byteCount > copiedBytesMax)
+    }
+
+    @inline(__always)
+    func isPinned(_ id: EntryID) -> Bool {
+        arena.pinnedBytes > 0 && Entry(id.handle, arena.addresses).valueLength >= ValuePin.byteCountMin
+            && arena.isPinned(id.handle)
+    }
+
     /// Pins the value of a string. Nil if it is short or compressed, or if the shard is so full that a write might find no other block.
     package mutating func pin(_ id: EntryID) -> ValuePin? {
         let value = unsafe entry(id).valueBytes
@@ -63,7 +80,7 @@ extension Shard {
     package mutating func unshare(_ id: EntryID) -> EntryID? {
         let old = entry(id)
         if old.header.isCompressed { return decompress(id) }
-        guard old.header.isLong, arena.isPinned(id.handle) else { return id }
+        guard isPinned(id) else { return id }
         guard let block = allocate(old.byteCount, insteadOfPinned: id.handle) else { return nil }
         // Unsafe: both blocks have at least as many bytes as the entry uses.
         unsafe arena.addresses.address(of: block).copyMemory(from: old.base, byteCount: old.byteCount)

@@ -129,12 +129,13 @@ extension Shard {
         return block
     }
 
-    /// Whether the old and the new entry are short, take the same block, and have the same words: a deadline or none.
+    /// Whether the old and the new entry are short, take the same block, and have the same words: a deadline or none. False
+    /// while any value is pinned.
     @inline(__always)
     private func keepsLayout(_ id: EntryID, valueLength: Int, isExpiring: Bool) -> Bool {
         let (old, words) = (Entry(id.handle, arena.addresses).header, isExpiring ? EntryHeader.expiring : 0)
         guard (old.flags | newFlags) & (EntryHeader.wordFlags | EntryHeader.tagList) == words,
-            tagging.newListBytes == 0
+            tagging.newListBytes | arena.pinnedBytes == 0
         else { return false }
         let offset = EntryHeader.keyOffset(flags: words) &+ old.shortKeyLength
         return valueLength == old.shortValueLength
@@ -182,7 +183,7 @@ extension Shard {
             return nil
         }
         var block = id.handle
-        if wasLong, arena.isPinned(block) {
+        if !keepsLayout, isPinned(id) {
             guard let moved = allocate(length, insteadOfPinned: block) else { return nil }
             block = moved
         } else if !fits {
@@ -264,7 +265,7 @@ extension Shard {
         var block = id.handle
         let fits = arena.blockBytes(for: length) == arena.blockBytes(for: old.byteCount)
         let keepsValue = valueOffset == oldValue.lowerBound && valueLength == oldValue.count
-        if oldHeader.isLong, !keepsValue, arena.isPinned(block) {
+        if !keepsValue, isPinned(id) {
             guard let moved = allocate(length, insteadOfPinned: block) else { return nil }
             block = moved
         } else if !fits {

@@ -37,8 +37,7 @@ extension Shard {
     package mutating func mutableValue(of id: EntryID, changing range: Range<Int>) -> MutableRawSpan {
         preserveKeepingPin(id)
         if snapshot.number != 0 { savePages(of: id.handle, in: range) }
-        precondition(
-            !entry(id).header.isLong || !arena.isPinned(id.handle), "a pinned value is changed in place")
+        precondition(!isPinned(id), "a pinned value is changed in place")
         precondition(!entry(id).header.isCompressed, "a compressed value is changed in place")
         noteWrite(id)
         if ledger.isOn { bookWrite(to: entry(id), in: owner(of: id)) }
@@ -103,11 +102,6 @@ extension Shard {
     /// Seconds since the entry was last found (OBJECT IDLETIME), modulo 194 days.
     package func idleSeconds(of id: EntryID, at now: UnixMillis) -> Int {
         Int(AccessClock.idleSeconds(entry(id).header.clock, at: now))
-    }
-
-    /// Nil under an eviction policy whose clock counts something else, such as uses or the time of the last write.
-    package func secondsSinceAccess(of id: EntryID, at now: UnixMillis) -> Int? {
-        eviction.rules.policy.clock == .seconds ? idleSeconds(of: id, at: now) : nil
     }
 
     /// How often the entry has been used (OBJECT FREQ): the logarithmic counter under an LFU policy, hits above that of a

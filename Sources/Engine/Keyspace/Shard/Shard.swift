@@ -52,6 +52,8 @@ import Memory
     var latest: UnixMillis
     /// While it is not nil, GET, MGET and MCREAD pin large values and add them here.
     package var pins: [PlacedPin]?
+    /// Values that would take a buffer of replies beyond this are pinned although they are not large.
+    package var copiedBytesMax = Int.max
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then
     /// must live until the log says so.
     package var isReplaying = false {
@@ -103,6 +105,11 @@ import Memory
     /// Hash fields whose time was over and that were removed.
     package internal(set) var expiredFields: UInt64 = 0
     package var itemCounts = ItemCounts()
+    /// What a read that finds its key counts. It is set back if the read has to run again.
+    package var hitCounts: (keys: UInt64, items: ItemCounts) {
+        get { (hits, itemCounts) }
+        set { (hits, itemCounts) = newValue }
+    }
     var cachedCounts = CachedCounts()
 
     /// An empty shard; nil where the kernel refuses the address space.

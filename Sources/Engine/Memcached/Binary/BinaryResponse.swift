@@ -21,8 +21,13 @@ package struct BinaryResponse {
         refusal == nil && BinaryCommand(opcode: opcode)?.needsKeyKept == true ? Int(keyLength) : 0
     }
 
-    /// - Parameter mark: the type byte of the RESP reply whose content is `body`.
-    func write(_ mark: Unicode.Scalar, _ body: RawSpan, keptKey: RawSpan, into out: inout ByteBuffer) {
+    /// - Parameters:
+    ///   - mark: the type byte of the RESP reply whose content is `body`.
+    ///   - omitted: the length of a value that `body` lacks. The response then lacks it too, at its end.
+    func write(
+        _ mark: Unicode.Scalar, _ body: RawSpan, omitting omitted: Int, keptKey: RawSpan,
+        into out: inout ByteBuffer
+    ) {
         guard refusal == nil, let command = BinaryCommand(opcode: opcode) else {
             return write(refusal ?? .unknownCommand, into: &out)
         }
@@ -38,7 +43,7 @@ package struct BinaryResponse {
         case .flush: if !command.isQuiet { write(.success, into: &out) }
         case .stat: writeStatistics(body, into: &out)
         case .get, .getAndTouch:
-            if mark == "$", writeValue(command, body, into: &out) { return }
+            if mark == "$", writeValue(command, body, omitting: omitted, into: &out) { return }
             writeMiss(command, key: keptKey, into: &out)
         default: writeOutcome(command, body, into: &out)
         }
@@ -84,9 +89,11 @@ package struct BinaryResponse {
     }
 
     private func writeHit(
-        key: RawSpan, flags: UInt32, value: RawSpan, cas: UInt64, into out: inout ByteBuffer
+        key: RawSpan, flags: UInt32, value: RawSpan, omitting omitted: Int = 0, cas: UInt64,
+        into out: inout ByteBuffer
     ) {
-        writeHeader(.success, extras: 4, key: key.byteCount, value: value.byteCount, cas: cas, into: &out)
+        writeHeader(
+            .success, extras: 4, key: key.byteCount, value: value.byteCount &+ omitted, cas: cas, into: &out)
         out.append(bigEndian: UInt64(flags), length: 4)
         if !key.isEmpty { out.append(key) }
         out.append(value)
@@ -105,18 +112,22 @@ package struct BinaryResponse {
     }
 
     /// From `VALUE key flags length cas CR LF data CR LF`. The key may hold any byte. False for a miss.
-    private func writeValue(_ command: BinaryCommand, _ reply: RawSpan, into out: inout ByteBuffer) -> Bool {
+    private func writeValue(
+        _ command: BinaryCommand, _ reply: RawSpan, omitting omitted: Int, into out: inout ByteBuffer
+    ) -> Bool {
         let key = 6..<(6 + Int(keyLength))
         guard reply.byteCount > key.upperBound else { return false }
         let rest = reply.from(key.upperBound)
         let line = rest.extracting(first: Self.lineLength(rest))
         var tokens = Tokens()
         guard let flags: UInt32 = tokens.number(in: line), let length: UInt32 = tokens.number(in: line),
-            let cas: UInt64 = tokens.number(in: line), rest.byteCount == line.byteCount + Int(length) + 4
+            let cas: UInt64 = tokens.number(in: line),
+            rest.byteCount + omitted == line.byteCount + Int(length) + 4
         else { return false }
         writeHit(
             key: reply.extracting(command.returnsKey ? key : 0..<0), flags: flags,
-            value: rest.from(line.byteCount + 2).extracting(first: Int(length)), cas: cas, into: &out)
+            value: rest.from(line.byteCount + 2).extracting(first: Int(length) - omitted), omitting: omitted,
+            cas: cas, into: &out)
         return true
     }
 

@@ -78,7 +78,6 @@ extension Arena {
             return nil
         }
         unsafe spans[Int(index)].role = .run
-        unsafe spans[Int(index)].pins = 0
         unsafe spans[Int(index)].heap = UInt16(truncatingIfNeeded: heap)
         link(index, into: layout.runs(heap))
         heldPages += Int(pages)

@@ -23,7 +23,7 @@ extension Arena {
                     faults.append("span \(index) is set aside, but nobody will take it back")
                 }
             case .orphan:
-                if span.pins == 0 {
+                if span.pinnedBlocks == 0 {
                     faults.append("span \(index) is freed and not pinned, but keeps its pages")
                 }
             case .free:
@@ -52,7 +52,8 @@ extension Arena {
         if dirty != dirtyPages {
             faults.append("the free runs have \(dirty) dirty pages, but \(dirtyPages) are counted")
         }
-        used -= slackBytes
+        used -= slackBytes + orphansInSlabs().bytes
+        blocks -= orphansInSlabs().blocks
         if used != usedBytes {
             faults.append("the blocks take \(used) bytes, but \(usedBytes) are counted as used")
         }

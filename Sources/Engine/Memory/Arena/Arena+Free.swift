@@ -8,8 +8,9 @@ extension Arena {
         let role = unsafe span.pointee.role
         precondition(role == .slab || role == .run, "freeing a handle into pages that are already free")
         if role == .slab {
-            freeInSlab(handle, index)
-            return
+            if unsafe span.pointee.heap == sharedHeap { unsafe unlinkShared(handle, span.pointee.sizeClass) }
+            if pinnedBytes > 0, let bytes = abandonIfPinned(handle) { return count(-bytes, blocks: -1) }
+            return returnToSlab(handle, index)
         }
         precondition(
             unsafe handle.rawValue == span.pointee.firstPage &<< pageGranuleShift,
@@ -19,7 +20,7 @@ extension Arena {
         unlink(index, from: layout.runs(heap))
         heldPages -= pages
         count(-pages << Arena.pageShift, blocks: -1)
-        returnPagesUnlessPinned(index)
+        returnPages(index, pinnedBlocks: pinnedBytes > 0 && abandonIfPinned(handle) != nil ? 1 : 0)
     }
 
     /// Asks for the record that freeing an allocated block changes.
@@ -29,7 +30,7 @@ extension Arena {
         unsafe Prefetch.line(spans + Int(pageMap[Int(page)]))
     }
 
-    @inline(__always) private mutating func freeInSlab(_ handle: Handle, _ index: UInt32) {
+    @inline(__always) mutating func returnToSlab(_ handle: Handle, _ index: UInt32) {
         let span = unsafe spans + Int(index)
         let sizeClass = unsafe span.pointee.sizeClass
         let heap = unsafe Int(span.pointee.heap)
@@ -38,7 +39,6 @@ extension Arena {
             unsafe span.pointee.freeHead == 0
             && span.pointee.blocksFresh == 0
         precondition(unsafe span.pointee.blocksUsed > 0, "freeing into a slab that has no block in use")
-        if heap == sharedHeap { unlinkShared(handle, sizeClass) }
         // Unsafe: the block is ours again; its first word links the slab's free blocks.
         let first = unsafe span.pointee.firstPage &<< pageGranuleShift
         unsafe addresses.address(of: handle).storeBytes(of: span.pointee.freeHead, as: UInt32.self)
@@ -86,6 +86,7 @@ extension Arena {
     package mutating func reset(heap: Int) {
         precondition(heap < sharedHeap, "resetting a heap that does not exist")
         freeSharedBlocks(of: heap)
+        let pinned = abandonPins(inHeap: heap)
         for list in listsOfSpans(heap) {
             while true {
                 let index = unsafe lists[list]
@@ -94,7 +95,7 @@ extension Arena {
                 unlink(index, from: list)
                 heldPages -= Int(span.pageCount)
                 count(-span.usedBytes, blocks: -span.usedBlocks)
-                returnPagesUnlessPinned(index)
+                returnPages(index, pinnedBlocks: pinned[index] ?? 0)
             }
         }
     }
@@ -102,7 +103,7 @@ extension Arena {
     /// The sizes of a heap's blocks, in bytes; in time by the span.
     package func usedBytes(ofHeap heap: Int) -> Int {
         precondition(heap < heapCount, "asking for a heap that does not exist")
-        var sum = sharedBytes(of: heap)
+        var sum = sharedBytes(of: heap) - orphansInSlabs(ofHeap: heap).bytes
         for list in listsOfSpans(heap) {
             var index = unsafe lists[list]
             while index != Span.none {

@@ -64,6 +64,8 @@ import Synchronization
     package var hasRefused = false
     /// Pages free in the arena but not given back to the kernel.
     var dirtyPages = 0
+    /// By handle.
+    var pins: [UInt32: Pin] = [:]
     /// The sizes of all pinned blocks, freed ones included.
     package internal(set) var pinnedBytes = 0
     /// The sizes of the pinned blocks that have been freed.

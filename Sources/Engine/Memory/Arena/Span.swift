@@ -9,7 +9,7 @@
 struct Span {
     enum Role: UInt8 {
         case unused, free, slab, run, aside
-        /// A run that was freed while it was pinned. In no list.
+        /// A run or a slab that was given up while blocks of it were pinned. In no list.
         case orphan
     }
 
@@ -42,8 +42,8 @@ struct Span {
     /// Of a slab: how many blocks it has.
     var capacity: Int { Int(pageCount) << Arena.pageShift / BlockSize.size(ofClass: sizeClass) }
 
-    /// Of a run or an orphan, which have no free blocks: how often it is pinned.
-    var pins: UInt32 {
+    /// Of an orphan, which has no free blocks.
+    var pinnedBlocks: UInt32 {
         get { freeHead }
         set { freeHead = newValue }
     }

@@ -4,12 +4,12 @@ import Glibc
 /// A send of several pieces of memory, and the message that the kernel reads until its completion. Lives in one ring.
 @safe final class GatheredSend {
     /// Pieces in one system call. What is left follows as after a short send.
-    private static var vectorsMax: Int { 64 }
+    private static var vectorsMax: Int { 512 }
 
     private let parts: [UnsafeRawBufferPointer]
     let byteCount: Int
     private let message = UnsafeMutablePointer<msghdr>.allocate(capacity: 1)
-    private let vectors = UnsafeMutablePointer<iovec>.allocate(capacity: vectorsMax)
+    private let vectors: UnsafeMutablePointer<iovec>
     /// The first part that is not sent whole, and the bytes of those before it.
     private var first = 0
     private var firstOffset = 0
@@ -21,6 +21,7 @@ import Glibc
 
     init(_ parts: [UnsafeRawBufferPointer], zeroCopyBytesMin: Int) {
         unsafe self.parts = parts
+        unsafe vectors = .allocate(capacity: min(parts.count, Self.vectorsMax))
         byteCount = unsafe parts.reduce(0) { $0 + $1.count }
         isZeroCopy = byteCount >= zeroCopyBytesMin
     }
@@ -56,8 +57,8 @@ extension IORing {
     /// Sends all of `parts`; short sends are continued inside.
     package mutating func send(_ socket: SocketID, parts: [UnsafeRawBufferPointer]) {
         requireOpen(socket)
+        if sockets[socket.slot].flags.contains(.secure) { return unsafe sendSecurely(socket, parts: parts) }
         let send = unsafe GatheredSend(parts, zeroCopyBytesMin: zeroCopyBytesMin)
-        precondition(!sockets[socket.slot].flags.contains(.secure), "an encrypted socket sends one piece")
         precondition(!sockets[socket.slot].flags.contains(.sending), "one send in flight per socket")
         precondition(send.byteCount > 0, "a send of nothing would look like a failure")
         gatheredSends[socket.slot] = send

@@ -8,9 +8,6 @@ import Glibc
 //   than the buffer; the rest follows in one of a few extra buffers.
 // - A send is encrypted a piece at a time, so a long reply neither doubles its memory nor holds up a turn.
 extension IORing {
-    /// Plain text that is encrypted at once: about 100 µs of work.
-    private static var pieceBytes: Int { 256 << 10 }
-
     /// A turn of a ring that has encrypted sockets. What is left over from the last turn comes first, so that a ring whose
     /// batches are always full still reports it.
     @inline(never)
@@ -56,6 +53,7 @@ extension IORing {
         case .failed, .closing:
             if event.kind == .received { recycle(event.buffer) }
             guard event.kind == .closed else { return nil }
+            secure.setCoveredCount(of: socket, to: 0)
             secure.sockets[Int(event.socket.slot)] = nil
             return socket.isAnnounced ? event : nil
         }
@@ -74,15 +72,17 @@ extension IORing {
         case .sent:
             let covered = socket.coveredCount
             let isWhole = unsafe socket.unsent.isEmpty
-            (socket.isSending, socket.coveredCount) = (false, 0)
-            if isWhole { socket.channel.trim() }
+            socket.isSending = false
+            secure.setCoveredCount(of: socket, to: 0)
+            socket.channel.trim()
             sendNext(socket, secure)
             guard covered > 0 else { return nil }
             return isWhole ? Event(.sent, socket.id) : Event(.sentPart, socket.id, count: Int32(covered))
         case .sendFailed:
             let isOwners = unsafe socket.coveredCount > 0 || !socket.unsent.isEmpty
-            (socket.isSending, socket.coveredCount) = (false, 0)
-            unsafe socket.unsent = UnsafeRawBufferPointer(start: nil, count: 0)
+            socket.isSending = false
+            secure.setCoveredCount(of: socket, to: 0)
+            socket.dropUnsent()
             if isOwners { return event }
         default: break
         }
@@ -173,6 +173,12 @@ extension IORing {
     // MARK: Sending
 
     @inline(never)
+    mutating func sendSecurely(_ id: SocketID, parts: [UnsafeRawBufferPointer]) {
+        unsafe secure?[id]?.laterParts = parts.dropFirst().reversed()
+        unsafe sendSecurely(id, parts[0], isAwaited: true)
+    }
+
+    @inline(never)
     mutating func sendSecurely(_ id: SocketID, _ bytes: UnsafeRawBufferPointer, isAwaited: Bool) {
         guard let secure, let socket = secure[id], socket.stage == .open else {
             preconditionFailure("nothing is sent before the handshake is over")
@@ -188,22 +194,24 @@ extension IORing {
     /// Sends what the channel has to say by itself, with the next piece of the owner's send.
     mutating func sendNext(_ socket: SecureSocket, _ secure: SecureSockets) {
         guard !socket.isSending else { return }
-        let unsent = unsafe socket.unsent
-        let count = min(unsent.count, Self.pieceBytes)
-        if count > 0 {
-            if let cause = unsafe socket.channel.write(UnsafeRawBufferPointer(rebasing: unsent[..<count])) {
-                unsafe socket.unsent = UnsafeRawBufferPointer(start: nil, count: 0)
+        let most = secure.pieceBytes
+        var count = 0
+        while count < most, unsafe !socket.unsent.isEmpty {
+            let part = unsafe socket.takeUnsent(atMost: most - count)
+            if let cause = unsafe socket.channel.write(part) {
+                socket.dropUnsent()
                 socket.notice = Event(.sendFailed, socket.id, count: ChannelErrors.code(for: cause))
                 return secure.markReady(socket)
             }
-            unsafe socket.unsent = UnsafeRawBufferPointer(rebasing: unsent[count...])
+            count += part.count
         }
         let ciphertext = unsafe socket.channel.takeOutput()
         guard unsafe !ciphertext.isEmpty else { return }
-        (socket.isSending, socket.coveredCount) = (true, count)
+        socket.isSending = true
+        secure.setCoveredCount(of: socket, to: count)
         // More may wait behind any send but the last piece of the owner's.
         unsafe sendRaw(
-            socket.id, ciphertext, isAwaited: socket.isAwaited || count == 0 || count < unsent.count)
+            socket.id, ciphertext, isAwaited: socket.isAwaited || count == 0 || !socket.unsent.isEmpty)
     }
 
     // MARK: Closing

@@ -48,9 +48,11 @@ import Synchronization
 
     /// What is not encrypted yet of the owner's send. Unsafe because it is borrowed until that send ends.
     var unsent = unsafe UnsafeRawBufferPointer(start: nil, count: 0)
+    /// The parts that follow it, the next one last.
+    var laterParts: [UnsafeRawBufferPointer] = unsafe []
     var isAwaited = false
     /// Bytes of the owner's send that the ciphertext in flight stands for.
-    var coveredCount = 0
+    fileprivate(set) var coveredCount = 0
     /// Ciphertext is in flight.
     var isSending = false
 
@@ -60,6 +62,16 @@ import Synchronization
         stage = listener == nil ? .connecting : .handshaking
         isAnnounced = listener == nil
     }
+
+    /// Takes the next bytes of the owner's send, at most `count`.
+    func takeUnsent(atMost count: Int) -> UnsafeRawBufferPointer {
+        let part = unsafe UnsafeRawBufferPointer(rebasing: unsent.prefix(count))
+        unsafe unsent = UnsafeRawBufferPointer(rebasing: unsent.dropFirst(count))
+        while unsafe unsent.isEmpty, let next = unsafe laterParts.popLast() { unsafe unsent = next }
+        return unsafe part
+    }
+
+    func dropUnsent() { unsafe (unsent, laterParts) = (UnsafeRawBufferPointer(start: nil, count: 0), []) }
 }
 
 /// The encrypted sockets of one ring. A ring that never had any has none of this.
@@ -84,6 +96,9 @@ final class SecureSockets {
     /// Steps that workers have finished, and that earlier turns had no time for.
     var finishedSteps: [(socket: SecureSocket, step: HandshakeStep)] = []
 
+    /// The sum of `coveredCount`.
+    private var coveredBytes = 0
+
     let inbox: HandshakeInbox
     /// The reading end of the inbox's socket pair.
     let inboxSocket: SocketID
@@ -97,6 +112,14 @@ final class SecureSockets {
             return nil
         }
         return socket
+    }
+
+    /// Plain text that a socket encrypts at once. A large piece is about 100 µs of work. It stays until the peer reads it, so only a few
+    /// sockets have one at a time.
+    var pieceBytes: Int { coveredBytes < 2 << 20 ? 256 << 10 : 32 << 10 }
+
+    func setCoveredCount(of socket: SecureSocket, to count: Int) {
+        coveredBytes += count - exchange(&socket.coveredCount, with: count)
     }
 
     func markReady(_ socket: SecureSocket) {

@@ -26,6 +26,12 @@ package struct CoreReport: Sendable {
     package var clientBytes = 0
     /// The part of them that the present connections take.
     package var connectionBytes = 0
+    /// The part of them that is in flight, for which no key is evicted.
+    package var bufferBytes = 0
+    /// Clients whose large request or reply waits for room.
+    package var clientsAwaitingRoom = 0
+    /// It accepts connections slowly.
+    package var isOverloaded = false
     /// Writes wait for a snapshot or the AOF.
     package var isCongested = false
     package var isImporting = false

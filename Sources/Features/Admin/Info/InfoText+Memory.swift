@@ -39,8 +39,7 @@ extension InfoText {
         field("rss_overhead_bytes", resident - kept)
         field("mem_fragmentation_ratio", FixedText.ratio(resident, used))
         field("mem_fragmentation_bytes", resident - used)
-        // All of `used_memory` counts: the journal is not part of it.
-        field("mem_not_counted_for_evict", 0)
+        field("mem_not_counted_for_evict", report.sum(\.bufferBytes))
         field("mem_replication_backlog", report.backlogBytes)
         field("mem_total_replication_buffers", report.features.replicationBytes)
         field("mem_clients_slaves", report.features.replicationBytes - report.backlogBytes)

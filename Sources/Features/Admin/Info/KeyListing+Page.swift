@@ -10,7 +10,7 @@ extension KeyListing {
     /// The lines for the next strings of database 0 on one shard, and that shard's next cursor.
     /// - Parameter reveals: whether the client may know of a key.
     package func page(
-        of shard: borrowing Shard, from cursor: UInt64, tracksIdleTime: Bool, at now: UnixMillis,
+        of shard: borrowing Shard, from cursor: UInt64, at now: UnixMillis,
         reveals: (RawSpan) -> Bool
     ) -> (lines: [UInt8], next: UInt64) {
         var (ids, next, steps) = ([EntryID](), cursor, 0)
@@ -33,7 +33,7 @@ extension KeyListing {
                 Self.append(" b; ", expiry ?? 0, to: &lines)
                 lines.append(" s]\r\n" as StaticString)
             case .metadump:
-                let idle = tracksIdleTime ? shard.idleSeconds(of: id, at: now) : 0
+                let idle = shard.secondsSinceAccess(of: id, at: now) ?? 0
                 lines.append("key=" as StaticString)
                 Self.append(percentEncoding: key, to: &lines)
                 Self.append(" exp=", expiry ?? -1, to: &lines)

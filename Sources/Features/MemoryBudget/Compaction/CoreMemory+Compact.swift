@@ -38,7 +38,8 @@ extension CoreMemory {
 
     private mutating func beginCompactionIfWorthIt(on shard: inout Shard, at instant: Instant) {
         let effort = settings.compaction.effort(for: waste(in: shard))
-        compaction.nextSlice = instant.advanced(byMillis: CompactionWork.pauseMillis)
+        compaction.nextSlice = instant.advanced(
+            byMillis: effort > 0 ? CompactionWork.futilePauseMillis : CompactionWork.pauseMillis)
         guard effort > 0, shard.beginCompaction() else { return }
         compaction.effort = effort
         compaction.beganAt = instant

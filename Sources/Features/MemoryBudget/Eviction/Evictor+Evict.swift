@@ -36,7 +36,9 @@ extension Evictor {
         surveyIfDue(&shard, isEvicting: pressure.isEvicting || keepsDebts, at: moment)
         guard pressure.isEvicting || keepsDebts else { return dropDebts() }
         if pace == .ahead, growth <= thresholds.hugeGrowth {
-            work.pending += max(0, pressure.debt(forGrowth: growth) - work.freedThisTurn)
+            let idle = scope == .all ? others.committed + shard.committedBytes - pressure.used : 0
+            work.pending += max(
+                0, pressure.debt(forGrowth: growth, idleBytes: max(0, idle)) - work.freedThisTurn)
         }
         // Eviction never takes the used memory below 95 % of the limit, where eviction begins.
         let most = keepsDebts ? .max : pressure.used - pressure.thresholds.evictionStart

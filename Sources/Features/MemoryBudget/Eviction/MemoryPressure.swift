@@ -26,10 +26,11 @@ import Keyspace
     package var isEvicting: Bool { used > thresholds.evictionStart }
 
     /// The bytes to evict after the keys have grown by `growth` bytes.
-    func debt(forGrowth growth: Int) -> Int {
+    /// - Parameter idleBytes: of resident pages that hold no data. The node settles so much lower, but not below 95 %.
+    func debt(forGrowth growth: Int, idleBytes: Int = 0) -> Int {
         guard growth > 0, isEvicting else { return 0 }
         let begin = thresholds.evictionStart
-        let share = min(1, Double(used - begin) / Double(max(1, limit - begin)))
+        let share = min(1, Double(used + idleBytes - begin) / Double(max(1, limit - begin)))
         return Int(Double(growth) * 1.5 * share * share)
     }
 }

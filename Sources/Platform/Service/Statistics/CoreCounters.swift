@@ -18,6 +18,11 @@ package struct CoreCounters: Sendable {
     package var outputLimitDisconnections: UInt64 = 0
     /// Clients closed because of `maxmemory-clients`.
     package var clientsEvicted: UInt64 = 0
+    /// Large requests and replies that have waited for room, and clients that were closed because they held it and did nothing.
+    package var bufferWaits: UInt64 = 0
+    package var stallDisconnections: UInt64 = 0
+    /// How often the core has begun to accept connections slowly.
+    package var overloads: UInt64 = 0
     /// Requests sent to other cores.
     package var hops: UInt64 = 0
     /// Requests executed for other cores, and the batches that they came in.

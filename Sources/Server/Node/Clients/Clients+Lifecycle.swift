@@ -68,7 +68,7 @@ extension Clients {
         swap(&buffer, &connections[index].reply.buffer)
     }
 
-    /// An empty buffer for a large reply. A new one has room to spare, so that it fits the next value of that size too.
+    /// An empty buffer for large replies. A new one has room to spare, so that it fits the next of that size too.
     mutating func lendBuffer(holding byteCount: Int) -> ByteBuffer {
         bufferPool.lend(holding: byteCount) ?? ByteBuffer(capacity: byteCount + (4 << 10))
     }
@@ -81,19 +81,24 @@ extension Clients {
         bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
     }
 
-    /// Whether a client has been silent for longer than `timeout`: not while it waits for us, nor while it reads a long reply at
-    /// any reasonable speed.
+    /// Whether a client has been silent for longer than `timeout`. That does not hold for those who listen.
     func isIdle(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
+        connections[index].flags.isDisjoint(with: [.monitor, .subscribed])
+            && isSilent(index, forMillis: base.tuning.timeoutSeconds * 1000, base)
+    }
+
+    /// Whether a client has neither sent nor read for so long: not while it waits for us, nor while it reads a long reply at any
+    /// reasonable speed.
+    func isSilent(_ index: ConnectionIndex, forMillis millis: Int64, _ base: borrowing CoreBase) -> Bool {
         guard
             connections[index].flags.isDisjoint(with: [
-                .monitor, .blocked, .replicationLink, .awaitsReplicas, .subscribed, .hasWaitingReads,
+                .blocked, .replicationLink, .awaitsReplicas, .hasWaitingReads, .awaitsRoom,
             ]),
             connections[index].order.isEmpty
         else { return false }
         let awaited = min(connections[index].sendingBytes, Self.sentPartBytes)
         let readingSeconds = Int64(awaited / Self.readerBytesPerSecondMin)
-        let silence = base.now.rawValue - connections[index].lastActiveAt
-        return silence > (base.tuning.timeoutSeconds + readingSeconds) * 1000
+        return base.now.rawValue - connections[index].lastActiveAt > millis + readingSeconds * 1000
     }
 
     /// Who reads more slowly has gone.

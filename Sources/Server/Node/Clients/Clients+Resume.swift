@@ -54,7 +54,7 @@ extension Clients {
     @inline(never)
     private mutating func unblockAnsweredNow() {
         var waiting: [SocketID] = []
-        for socket in resumeWhenAnswered where isCurrent(socket) {
+        for socket in resumeWhenAnswered where isCurrent(socket) && connections[socket.index].wait != .room {
             if connections[socket.index].order.isEmpty { unblock(socket) } else { waiting.append(socket) }
         }
         resumeWhenAnswered = waiting

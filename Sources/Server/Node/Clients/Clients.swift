@@ -28,6 +28,8 @@ package struct Clients: ~Copyable {
     var bufferPool = BufferPool()
     var requestBuffers = RequestBuffers()
     var clientBudget = ClientBudget()
+    package var flight: FlightBudget
+    var flightLooks = FlightLooks()
     package var heldReplies = HeldReplies()
     /// Ranges of the last request that took the parser's general path. Those of an inline request lie in its parser's canonical form.
     var parsedRanges: [ArgumentRange] = []
@@ -36,7 +38,12 @@ package struct Clients: ~Copyable {
     /// What TIME has answered in the running script, and how often.
     var scriptTime: (micros: Int64, count: Int)?
     var pacing = TurnPacing()
+    /// `AcceptPacing.isShedding`
+    package var isOverloaded = false
     private let inPlace = InPlace()
 
-    init() { flushList.reserveCapacity(1024) }
+    init(_ flight: NodeFlight) {
+        self.flight = FlightBudget(flight)
+        flushList.reserveCapacity(1024)
+    }
 }

@@ -19,7 +19,7 @@ extension Connection {
     /// Its next request can run as soon as the rest of a large argument has come.
     var awaitsLargeArgument: Bool {
         parser.awaitedLength >= BulkInput.bytesMin && !queryBuffer.isEmpty
-            && flags.isDisjoint(with: [.refusing, .executing, .peerClosed, .tls])
+            && flags.isDisjoint(with: [.refusing, .executing, .peerClosed, .tls, .awaitsRoom])
     }
 
     /// What becomes of it when its transaction has run, which nothing may interrupt.

@@ -12,6 +12,7 @@ extension Connection {
             case scriptClient, memcached, regionLink, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
             case dropsOutput, sendsCopies, importSource, awaitsSnapshot
+            case holdsBudget, awaitsRoom, hasRoom, hadLargeReply
         }
 
         @usableFromInline package let rawValue: UInt64
@@ -85,7 +86,9 @@ extension Connection {
         /// It does not read what it asked for: later requests wait in `queryBuffer` until it does.
         static var throttled: Self { Self(.throttled) }
         /// Something is to be done as soon as the replies have left.
-        static let waitingForSend: Flags = [.closingAfterReply, .peerClosed, .throttled, .hasWaitingReads]
+        static let waitingForSend: Flags = [
+            .closingAfterReply, .peerClosed, .throttled, .hasWaitingReads, .holdsBudget,
+        ]
         /// Counts as a client: neither refused nor on its way out.
         package static var counted: Self { Self(.counted) }
         /// It came to a full node, and `ClientReserve` judges its requests.
@@ -143,6 +146,14 @@ extension Connection {
         package static var marksScriptErrors: Self { Self(.marksScriptErrors) }
         /// Another core may not have begun a watch of it yet: later commands must not read elsewhere before it has.
         static var awaitsWatch: Self { Self(.awaitsWatch) }
+        /// The `FlightBudget` counts it.
+        static var holdsBudget: Self { Self(.holdsBudget) }
+        /// It waits for room in that budget: for the rest of a request, which stays in its socket, or for a reply.
+        static var awaitsRoom: Self { Self(.awaitsRoom) }
+        /// Its next request has been granted that room.
+        static var hasRoom: Self { Self(.hasRoom) }
+        /// Its output has been large while the budget had no room, and no trial has been small since.
+        static var hadLargeReply: Self { Self(.hadLargeReply) }
     }
 }
 

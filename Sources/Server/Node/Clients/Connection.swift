@@ -194,6 +194,24 @@ extension Connection {
     }
 }
 
+// MARK: Bytes in flight
+
+extension Connection {
+    mutating func holdBudget() { flags.insert(.holdsBudget) }
+    mutating func releaseBudget() { flags.subtract([.holdsBudget, .hasRoom]) }
+
+    mutating func awaitRoom() { flags = flags.subtracting(.hasRoom).union([.holdsBudget, .awaitsRoom]) }
+    mutating func getRoom() { flags = flags.subtracting(.awaitsRoom).union([.holdsBudget, .hasRoom]) }
+
+    /// The request that it has asked room for has run. Returns whether it still waited.
+    mutating func useRoom() -> Bool {
+        flags.remove(.hasRoom)
+        return flags.remove(.awaitsRoom) != nil
+    }
+
+    mutating func noteReply(isLarge: Bool) { set(.hadLargeReply, isLarge) }
+}
+
 // MARK: Output
 
 extension Connection {

@@ -7,7 +7,7 @@ import Buffers
 /// read. It also hides that a client has left while it waits for a key. Such clients are read on, and closed at the limit.
 ///
 /// For example, a client pipelines 10 MB behind an EXEC that waits for other cores: receiving pauses, and goes on when half of the buffer has
-/// run. Behind a BLPOP, the same 10 MB are buffered.
+/// run. Behind a BLPOP, the same 10 MB are buffered. Receiving also pauses while a large request waits for room in the `FlightBudget`.
 enum InputVerdict {
     case unchanged, pauseReceiving, resumeReceiving, close
     /// Its requests take more room than the replies that it does not read, so running them saves memory.
@@ -22,6 +22,7 @@ enum InputVerdict {
         let mayPause =
             flags.contains(anyOf: [.waiting, .executing]) && !awaitsReader
             && (flags.contains(.shared) || !waitsOpenEnded)
+        let lacksRoom = flags.contains(.awaitsRoom)
         let isPaused = flags.contains(.receivePaused)
         let most =
             flags.contains(.receivesBulk) ? BulkInput.bytesMin : isPaused ? pausesAbove / 2 : pausesAbove
@@ -29,7 +30,7 @@ enum InputVerdict {
             self = .endThrottle
         } else if input > closesAbove, !mayPause {
             self = .close
-        } else if (mayPause && input > most) == isPaused || flags.contains(.peerClosed) {
+        } else if (mayPause && input > most || lacksRoom) == isPaused || flags.contains(.peerClosed) {
             self = .unchanged
         } else {
             self = isPaused ? .resumeReceiving : .pauseReceiving

@@ -18,6 +18,8 @@ package enum WaitReason: UInt8, CaseIterable {
     case ownNodeChange
     /// The end of a pause that the node itself ends soon: another client's `NodeChange`, or a snapshot's backlog.
     case briefPause
+    /// Room for a large reply in the `FlightBudget`.
+    case room
     /// The end of CLIENT PAUSE, a failover or the node.
     case pause
     /// Data in the keys of a blocking command (`Waiter`).
@@ -35,7 +37,7 @@ package enum WaitReason: UInt8, CaseIterable {
         case .pause, .keys, .lease, .replicas, .aof: true
         case .earlierReplies, .firstAttempt, .transactionKeys, .exclusiveStep, .shards, .deferredReply,
             .heldWrites,
-            .ownNodeChange, .briefPause:
+            .ownNodeChange, .briefPause, .room:
             false
         }
     }
@@ -44,7 +46,7 @@ package enum WaitReason: UInt8, CaseIterable {
     var endsWithinTurns: Bool {
         switch self {
         case .earlierReplies, .firstAttempt, .transactionKeys, .exclusiveStep: true
-        case .shards, .deferredReply, .heldWrites, .ownNodeChange, .briefPause, .pause, .keys, .lease,
+        case .shards, .deferredReply, .heldWrites, .ownNodeChange, .briefPause, .room, .pause, .keys, .lease,
             .replicas, .aof:
             false
         }

@@ -70,8 +70,12 @@ extension CoreBase {
     }
 
     /// The command that has just been counted has to wait. If that is for keys, it counts when it ends, as in Redis.
+    mutating func takeBackBlockingCall(of command: CommandID) {
+        if commands.profile(of: command).flags.contains(.blocking) { takeBackCall(of: command) }
+    }
+
+    /// The command that has just been counted will run again.
     mutating func takeBackCall(of command: CommandID) {
-        guard commands.profile(of: command).flags.contains(.blocking) else { return }
         statistics.counters.commands &-= 1
         statistics.byCommand[Int(StatIndex(command).rawValue)].calls &-= 1
     }

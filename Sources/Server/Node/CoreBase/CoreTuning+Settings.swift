@@ -46,6 +46,9 @@ extension CoreTuning {
         if eviction.policy.tracksFrequency { callFlags.insert(.tracksFrequency) }
         sharesNumbers = maxMemory == 0 || !eviction.policy.choosesByUse
         (isProtected, protectsMemcachedPort) = (settings.protectedMode, settings.protectsMemcachedPort)
+        marksTime =
+            (settings.memcachedPort != 0 || !settings.memcachedSocket.isEmpty)
+            && settings.maxMemoryPolicy == .allKeysS3FIFO
         databases = settings.databases
         if settings.slowLogMicroseconds >= 0 {
             slowLogCycles = Cycles.ticks(micros: settings.slowLogMicroseconds)

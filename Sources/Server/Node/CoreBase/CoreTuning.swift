@@ -38,6 +38,8 @@ package struct CoreTuning: Sendable {
     var callFlags: CallFlags = []
     var isProtected = true
     var protectsMemcachedPort = true
+    /// Clients can ask when a key was last used, which the policy's clock does not tell by itself.
+    var marksTime = false
     var migratesConnections = false
     /// Cycles that a millisecond has; the largest number where time goes by turns only.
     var milliCycles = UInt64.max
@@ -82,13 +84,13 @@ package struct CoreTuning: Sendable {
     static var heldBackMax: Int { Bound.varied(16 << 10, atLeast: 1) }
     /// A query buffer that begins with so much is lent a buffer of the pool.
     static var inputWorthPooling: Int { Bound.varied(4 << 10, atLeast: 16) }
-    /// A connection that has to wait stops receiving above this; its peer's window fills. What waits counts toward `maxmemory`: it
-    /// must not take the place of the data.
+    /// A connection that has to wait stops receiving above this; its peer's window fills. A small node has a small
+    /// `FlightBudget`.
     var blockedInputLimit: Int {
         maxMemory > 0 ? min(max(maxMemory >> 10, 64 << 10), Self.blockedInputMax) : Self.blockedInputMax
     }
     private static var blockedInputMax: Int { Bound.varied(1 << 20, atLeast: 64) }
-    /// Bytes of buffers that a core keeps for reuse: they count toward `maxmemory`.
+    /// Bytes of buffers that a core keeps for reuse.
     var pooledBytesMax: Int { maxMemory > 0 ? min(BufferPool.bytesMax, maxMemory >> 6) : BufferPool.bytesMax }
 }
 

@@ -8,9 +8,10 @@ extension CoreState {
         applyAOFSettings()
         // Not a setting: DEBUG changed it.
         base.tuning.expiresActively = old.expiresActively
-        // No key has to go for buffers that nobody needs.
         clients.bufferPool.limit(to: new.pooledBytesMax)
         countClientBytes()
+        resizeFlightBudget()
+        followFlight()
         for socket in blocking.waiters.keys where clients.isCurrent(socket) {
             clients.updateAccount(socket.index, base)
         }

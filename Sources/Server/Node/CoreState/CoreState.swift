@@ -23,7 +23,7 @@ import Scripting
 package struct CoreState: ~Copyable {
     package var base: CoreBase
     package var own: ShardOwner
-    package var clients = Clients()
+    package var clients: Clients
     let controlPlane: any ControlPlane.Type
 
     /// Connections to other servers.
@@ -72,6 +72,7 @@ package struct CoreState: ~Copyable {
         self.controlPlane = controlPlane
         base = CoreBase(id: id, node: node, tuning: tuning)
         own = ShardOwner(shard, base)
+        clients = Clients(node.memory.flight)
         cluster = ClusterState(
             core: id, coreCount: node.coreCount, firstCorePort: node.corePorts.first ?? 0,
             context: node.cluster,
@@ -104,6 +105,7 @@ package struct CoreState: ~Copyable {
         base.tuning.maxMemory = replication.maxMemory
         updateReplicationConditions()
         own.memory.start(with: own.memorySettings(mode, base))
+        resizeFlightBudget()
         own.applyKeyGroupSettings(mode, &base)
         if cluster.isOn { prepareCluster() }
         replication.follow(own.shard.tagging.progress)

@@ -52,21 +52,22 @@ extension Core where Ring: ~Copyable {
         else { return }
         guard !state.clients.connections[index].reply.buffer.isEmpty else {
             state.clients.takeBackBuffer(of: index, state.base)
+            if flags.contains(.holdsBudget) { state.clients.countFlight(index) }
             state.closeIfDone(index)
             return
         }
         if state.holdsBack(index) { return }
         // No part of EXEC's reply leaves before the transaction is in the journal.
         if state.own.effects.isOn, flags.contains(.executing) { return }
-        var (hasPins, copiesPins) = (false, false)
+        var hasPins = false
         while true {
             hasPins = state.clients.connections[index].pins.queuedBytes > 0
-            copiesPins = hasPins && flags.contains(anyOf: .copiesPins)
-            if flags.contains(.hasWaitingReads) || state.own.feedsAOF || copiesPins {
-                guard state.beginPartialSend(index, copiesPins: copiesPins) else { return }
+            if flags.contains(.hasWaitingReads) || state.own.feedsAOF {
+                guard state.beginPartialSend(index) else { return }
             } else {
                 state.clients.connections[index].beginSend()
             }
+            if hasPins { state.clients.connections[index].beginSendingPins() }
             if !flags.contains(.memcached) || state.translateMemcachedReplies(index) { break }
             // That part has been translated to nothing, so no finished send will ask for the rest.
             guard !state.clients.connections[index].reply.buffer.isEmpty,
@@ -74,11 +75,11 @@ extension Core where Ring: ~Copyable {
             else { return }
         }
         state.base.statistics.counters.sends &+= 1
-        if hasPins, !copiesPins, let parts = unsafe state.clients.connections[index].parts() {
+        if hasPins, let parts = unsafe state.clients.connections[index].parts() {
             return unsafe ring.send(state.clients.connections[index].socket, parts: parts)
         }
         // The buffer belongs to the connection and is not touched before `.sent`, `.sendFailed` or `.closed`.
-        let isAwaited = copiesPins || state.base.isStopping || flags.contains(anyOf: .waitingForSend)
+        let isAwaited = state.base.isStopping || flags.contains(anyOf: .waitingForSend)
         unsafe ring.send(
             state.clients.connections[index].socket, state.clients.connections[index].inFlight.unsafeBytes,
             isAwaited: isAwaited
@@ -139,7 +140,10 @@ extension Core where Ring: ~Copyable {
 }
 
 extension Connection {
-    @unsafe fileprivate mutating func parts() -> [UnsafeRawBufferPointer]? {
-        unsafe pins.beginSend(of: inFlight)
+    fileprivate mutating func beginSendingPins() { pins.beginSend(of: inFlight.count) }
+
+    /// Nil if no pinned value is in flight.
+    @unsafe fileprivate func parts() -> [UnsafeRawBufferPointer]? {
+        unsafe pins.sendingBytes > 0 ? pins.parts(of: inFlight) : nil
     }
 }

@@ -53,7 +53,9 @@ extension Core where Ring: ~Copyable {
         let index = event.socket.index
         state.queueMemcachedRequests(
             ring.bytes(of: event.buffer, count: range.upperBound).from(range.lowerBound), index)
-        guard !state.clients.connections[index].queryBuffer.isEmpty else { return state.enforceLimits(index) }
+        guard !state.clients.connections[index].queryBuffer.isEmpty else {
+            return state.limitQueryBuffer(index)
+        }
         executeBuffered(index)
         resumeMemcached(index)
     }

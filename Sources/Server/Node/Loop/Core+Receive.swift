@@ -83,6 +83,7 @@ extension Core where Ring: ~Copyable {
         let index = socket.index
         guard state.clients.connections[index].awaitsLargeArgument else { return }
         executeBatch()
+        if state.clients.flight.isOn { state.limitQueryBuffer(index) }
         var total = 0
         while state.clients.connections[index].awaitsLargeArgument, total < BulkInput.turnBytesMax {
             let wanted = min(state.clients.connections[index].bytesToEndRequest, BulkInput.receiveBytesMax)
@@ -203,7 +204,6 @@ extension Core where Ring: ~Copyable {
                     // Before the next request, which may be the EXEC that makes another copy.
                     buffered.releasePrefix(base)
                     base = 0
-                    if state.base.tuning.maxMemory > 0 { state.countClientBytes() }
                 }
             case .inlineRequest(let length):
                 isComplete = executeBufferedBatch(index, buffered, parsedTo: &base)
@@ -234,6 +234,11 @@ extension Core where Ring: ~Copyable {
         state.beginPrefetch(of: batch)
         let all = 0..<batch.requests.count
         let stop = state.run(all, of: batch, in: buffered.bytes)
+        if stop ?? all.count > 0,
+            state.clients.connections[index].flags.contains(anyOf: [.hasRoom, .awaitsRoom])
+        {
+            state.clients.useRoom(index)
+        }
         guard let stopped = stop else {
             if !all.isEmpty { state.clients.connections[index].ranWithoutBlocking() }
             return true

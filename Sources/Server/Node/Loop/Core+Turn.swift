@@ -40,6 +40,7 @@ extension Core where Ring: ~Copyable {
         if state.base.tuning.maxMemory > 0 || state.own.memory.groups.isInUse {
             state.own.memory.beginTurn(of: &state.own.shard)
         }
+        if state.base.tuning.marksTime { state.own.shard.markTime(state.base.now) }
 
         state.takeUpPostponed()
         if state.base.coreCount > 1 {
@@ -79,6 +80,7 @@ extension Core where Ring: ~Copyable {
     @inline(never)
     private mutating func paceAccepts() {
         let waiting = state.base.slice.hasLeftWork ? state.clients.postponed.count : 0
+        defer { if acceptPacing.isShedding != state.clients.isOverloaded { reportOverload() } }
         guard !state.base.isStopping,
             let action = acceptPacing.choose(at: state.base.instant, waiting: waiting)
         else { return }
@@ -86,6 +88,13 @@ extension Core where Ring: ~Copyable {
         where ![.unix, .memcachedUnix, .bus].contains(ListenerIndex(listener: index)) {
             ring.follow(action, onListener: index, backlog: state.admin.currentSettings().parsed.tcpBacklog)
         }
+    }
+
+    private mutating func reportOverload() {
+        state.clients.isOverloaded = acceptPacing.isShedding
+        if acceptPacing.isShedding { state.base.statistics.counters.overloads += 1 }
+        let notice = acceptPacing.notice
+        state.base.logger.log(level: acceptPacing.isShedding ? .warning : .notice, "\(notice)")
     }
 
     /// Chooses for how many requests the next turns wait, and whether they come before all else on this CPU.

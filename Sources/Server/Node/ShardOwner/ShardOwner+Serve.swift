@@ -44,7 +44,8 @@ extension ShardOwner {
     /// Whether a request has none of the features that `serveOne` would have to look at.
     @inline(__always)
     func isPlain(at index: Int, in body: borrowing HopBatch.Body) -> Bool {
-        body.requests[index].attachment == nil && !body.hasCharges && !shard.observation.isActive
+        body.requests[index].attachment == nil && !body.requests[index].isTrial && !body.hasCharges
+            && !shard.observation.isActive
             && body.requests[index].flags.rawValue
                 & (CallFlags.checksKeys.rawValue | CallFlags.mayBlock.rawValue) == 0
     }
@@ -112,12 +113,15 @@ extension ShardOwner {
         }
     }
 
-    mutating func endPins(of values: some Sequence<PinnedValue>, _ base: inout CoreBase) {
-        for value in values {
-            if value.owner == lender ?? base.id {
-                shard.endPin(value.pin)
+    mutating func endPins(of values: [PinnedValue], _ base: inout CoreBase) {
+        var rest = values
+        while let owner = rest.first?.owner {
+            let pins = rest.filter { $0.owner == owner }.map(\.pin)
+            rest.removeAll { $0.owner == owner }
+            if owner == lender ?? base.id {
+                for pin in pins { shard.endPin(pin) }
             } else {
-                base.tell(value.owner) { $0.own.shard.endPin(value.pin) }
+                base.tell(owner) { for pin in pins { $0.own.shard.endPin(pin) } }
             }
         }
     }

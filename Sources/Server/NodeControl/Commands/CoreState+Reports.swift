@@ -71,13 +71,11 @@ extension CoreState {
             return .goOn
         }
         let (socket, cores) = (clients.connections[index].socket, UInt64(base.coreCount))
-        let (visibility, tracksIdleTime) = (
-            clients.visibility(to: socket, base), !call.flags.contains(.tracksFrequency)
-        )
+        let visibility = clients.visibility(to: socket, base)
         let (core, waiting) = (listing.cursor % cores, awaitCores(index))
         collect(on: [CoreID(Int(core))], for: waiting) { state in
             listing.page(
-                of: state.own.shard, from: listing.cursor / cores, tracksIdleTime: tracksIdleTime,
+                of: state.own.shard, from: listing.cursor / cores,
                 at: state.base.now
             ) {
                 visibility.reveals($0, in: 0)
@@ -221,7 +219,10 @@ extension CoreState {
 
     private func addClients(to report: inout CoreReport) {
         report.clients = clients.connectionCount
-        report.clientBytes = own.memory.clientBytes + own.memory.arrivingBytes
+        report.clientBytes = own.memory.clientBytes + own.memory.bufferBytes
+        report.bufferBytes = own.memory.bufferBytes
+        report.clientsAwaitingRoom = clients.flight.waiterCount
+        report.isOverloaded = clients.isOverloaded
         report.connectionBytes = own.memory.connectionBytes
         report.clientsBlocked =
             aof.waits.count + blocking.waiters.count + caching.leaseWaitCount

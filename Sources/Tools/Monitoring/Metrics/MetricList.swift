@@ -53,6 +53,16 @@ enum MetricList {
             "tls_certificate_expiry_timestamp_seconds", "tls_certificate_expiry_time",
             "When the node's certificate expires."),
         .counter("clients_evicted_total", "evicted_clients", "Clients closed for maxmemory-clients."),
+        .gauge(
+            "clients_awaiting_buffers", "buffer_waiters",
+            "Clients whose large request or reply waits for room."),
+        .counter(
+            "buffer_waits_total", "buffer_waits", "Large requests and replies that have waited for room."),
+        .counter(
+            "clients_stalled_total", "closed_for_stalling",
+            "Clients closed because they held that room and did nothing."),
+        .gauge("overloaded_cores", "overloaded_cores", "Cores that accept connections slowly."),
+        .counter("overloads_total", "overloads", "Times that a core has begun to accept connections slowly."),
         .counter("network_received_bytes_total", "total_net_input_bytes", "Bytes read from clients."),
         .counter("network_sent_bytes_total", "total_net_output_bytes", "Bytes sent to clients."),
         .counter("acl_denied_logins_total", "acl_access_denied_auth", "Failed logins."),
@@ -241,6 +251,11 @@ enum MetricList {
         .counter("proxy_redirects_total", "proxy_redirects", "MOVED and ASK replies followed."),
         .gauge("proxy_held_requests", "proxy_held_requests", "Requests that wait for a node."),
         .counter("proxy_forced_misses_total", "proxy_forced_misses", "Reads answered by --miss-after-ms."),
+        .gauge(
+            "proxy_overloaded_threads", "proxy_overloaded_threads", "Threads that accept connections slowly."),
+        .counter(
+            "proxy_overloads_total", "proxy_overloads",
+            "Times that a thread has begun to accept connections slowly."),
         .gauge("proxy_primaries", "proxy_primaries", "Primaries in the slot map."),
         .gauge("proxy_slots_uncovered", "proxy_slots_uncovered", "Slots without a live primary."),
     ]

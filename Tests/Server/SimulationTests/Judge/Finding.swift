@@ -11,7 +11,7 @@ struct Finding: Error, CustomStringConvertible {
         case message = "A client has not been told of a write"
         case limit = "A memory limit was passed"
         case excess = "A node at rest stays above a limit"
-        case needlessEviction = "Reading has evicted a key"
+        case needlessEviction = "A key was evicted for bytes in flight"
         case victim = "A key was evicted against the policy"
         case refusal = "A write has got OOM without a reason"
         case slowReply = "A request has waited for the eviction of more than writes have added"

@@ -19,6 +19,8 @@ extension CoreState {
 
         check(ordering.waves.isEmpty, "a wave")
         check(own.shard.pinnedBytes == 0, "pinned values")
+        check(clients.flight.holders.isEmpty && !clients.flight.hasWaiters, "connections in the budget")
+        check(base.node.memory.flight.bytes == 0, "bytes in flight")
         check(lending.isHome && !lending.isHolding, "a shard on loan")
         check(exclusive.stage == .idle, "an exclusive step")
         check(scripting.suspended == nil, "a script")

@@ -49,7 +49,8 @@ struct Generator {
         var random = SimulatedRandom(seed: scenario.seed &* 3)
         let hasLimit = scenario[.memoryLimit] || scenario[.keyGroup]
         let sizes = scenario[.largeLimits] ? [100] : [100, 3000, 8000]
-        valueBytesMax = scenario[.largeValues] ? 100_000 : hasLimit ? random.pick(sizes) : 8
+        valueBytesMax =
+            scenario[.largeValues] || scenario[.largeReads] ? 100_000 : hasLimit ? random.pick(sizes) : 8
         ttlMillisMax = random.pick([3, 10, 40, 200, 100_000])
         let expiresFields = !scenario[.clockSteps] && !scenario[.wholeShards] && random.once(in: 2)
         self.expiresFields = expiresFields

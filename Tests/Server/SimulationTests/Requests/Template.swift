@@ -102,7 +102,8 @@ extension Template {
     static let results = list("COPY $S $s REPLACE; BITOP OR $s $S $S; SETRANGE $s #big #m")
 
     /// They need no memory, so with only these no key may be evicted.
-    static let reads = list("GET $s; MGET $s $s $s $s; MGET $l $s $s; EXISTS $k $k; DEL $l $l")
+    static let reads = list(
+        "GET $s; MGET $s $s $s $s; MGET $l $s $s; EXISTS $k $k; DEL $l $l; GETRANGE $s 0 -1; SET $l #v XX")
 
     /// The commands that `Generator` and `Simulation` send without a template.
     static let sentOtherwise: [CommandID] = [

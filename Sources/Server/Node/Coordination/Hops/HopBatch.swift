@@ -41,6 +41,8 @@ package final class HopBatch: @unchecked Sendable {
     var mark: UInt64 = 0
     /// Its number among such requests.
     var arrival: UInt64 = 0
+    /// What its replies count in the `FlightBudget` until they are home.
+    @safe @exclusivity(unchecked) var flightBytes = 0
 
     init(origin: CoreID) {
         self.origin = origin

@@ -42,6 +42,8 @@ struct HopRequest: Sendable {
     var isHeld = false
     /// Its step has said already whose writes these are.
     var isAttributed = false
+    /// A read that runs again if there is no room for its reply.
+    var isTrial = false
 
     /// A request without arguments: its attachment says all.
     init(_ command: CommandID, of asker: Asker, version: RESPVersion) {
@@ -70,6 +72,8 @@ enum Asker: Sendable {
     case waitingRead(SocketID, number: UInt32)
     /// An empty place for a WATCH, which has no reply of its own.
     case watching(SocketID, ticket: UInt32)
+    /// The place of a trial whose reply has found no room.
+    case lackingRoom(SocketID, ticket: UInt32)
     /// The client wants no reply, or it travels elsewhere.
     case nobody
 }
@@ -95,7 +99,8 @@ extension Asker {
     var client: SocketID? {
         switch self {
         case .connection(let socket, _), .scanning(let socket, _, _, _, _),
-            .waitingRead(let socket, _), .watching(let socket, _), .share(let socket, _, _, _):
+            .waitingRead(let socket, _), .watching(let socket, _), .lackingRoom(let socket, _),
+            .share(let socket, _, _, _):
             socket
         case .nobody: nil
         }

@@ -192,7 +192,9 @@ struct Wave: ~Copyable {
     /// The pinned values of an answer that is copied to `start` of a reply.
     @inline(never)
     private mutating func takePins(in answer: Range<Int>, movedTo start: Int) -> [PinnedValue] {
-        pins.keys.filter(answer.contains).sorted().compactMap { offset in
+        // An answer with few pinned values has few bytes, or the wave has few pinned values.
+        let offsets = answer.count < pins.count ? Array(answer) : pins.keys.filter(answer.contains).sorted()
+        return offsets.compactMap { offset in
             var value = pins.removeValue(forKey: offset)
             value?.offset = offset - answer.lowerBound + start
             return value

@@ -38,7 +38,7 @@ extension CoreState {
         if isAnswered, wait == nil { return .goOn }
         let attempt = Waiter.Attempt(call, wantsReply: wantsReply)
         if let wait {
-            base.takeBackCall(of: call.command)
+            base.takeBackBlockingCall(of: call.command)
             park(index, attempt, (wait, RequestCopy(call.arguments)))
         } else {
             blocking.attempts[clients.connections[index].socket] = attempt

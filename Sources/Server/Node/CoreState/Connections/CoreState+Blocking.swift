@@ -21,7 +21,7 @@ extension CoreState {
         case .aof: cutAOFWaitShort(of: socket)
         case nil, .earlierReplies, .firstAttempt, .transactionKeys, .exclusiveStep, .shards, .deferredReply,
             .heldWrites,
-            .ownNodeChange, .briefPause, .pause:
+            .ownNodeChange, .briefPause, .room, .pause:
             false
         }
     }

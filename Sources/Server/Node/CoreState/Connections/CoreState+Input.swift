@@ -1,5 +1,6 @@
 import Buffers
 import Hooks
+import MemoryBudget
 import Reactor
 import Wire
 
@@ -27,6 +28,10 @@ extension CoreState {
     mutating func limitQueryBuffer(_ index: ConnectionIndex) {
         if clients.isPrimaryLink(index) { return }
         enforceLimits(index)
+        if clients.flight.isOn || clients.connections[index].flags.contains(.holdsBudget) {
+            clients.admitUpload(index, &base)
+            clients.countFlight(index)
+        }
         let flags = clients.connections[index].flags
         let count =
             clients.connections[index].queryBuffer.count
@@ -34,7 +39,8 @@ extension CoreState {
         let output = clients.connections[index].outputBytes
         let verdict = InputVerdict(
             flags, waitsOpenEnded: clients.connections[index].waitsOpenEnded, input: count, output: output,
-            pausesAbove: base.tuning.blockedInputLimit,
+            pausesAbove: clients.flightLooks.isShort
+                ? min(FlightBudget.allowance, base.tuning.blockedInputLimit) : base.tuning.blockedInputLimit,
             closesAbove: flags.contains(.authenticated)
                 ? clients.inputBytesMax(index, base) : BeforeLogin.inputBytesMax)
         if count == 0 { clients.connections[index].usedUpInput() }

@@ -190,7 +190,7 @@ extension CoreState {
         clients.stopReplying(index)
     }
 
-    /// The client has been silent for longer than `timeout`. Commands that waited for it to read run before it is closed.
+    /// The client has been silent for too long. Commands that waited for it to read run before it is closed.
     mutating func closeForTimeout(_ index: ConnectionIndex) {
         guard clients.connections[index].flags.contains(anyOf: [.throttled, .resuming]),
             !clients.connections[index].isLeaving
@@ -253,8 +253,8 @@ extension CoreState {
         forgetTransaction(index)
         releaseMessages(of: index, before: nil)
         endPins(index, isClosed: true)
+        if clients.connections[index].flags.contains(.holdsBudget) { clients.leaveFlight(index) }
         clients.connections[index] = Connection(socket: .none, id: 0, now: 0)
-        own.memory.clientClosed()
     }
 
     /// The node stops: who is not in the middle of something goes, at the latest when the replies under way have left. A
@@ -311,14 +311,22 @@ extension CoreState {
         base.statistics.counters.bytesSent &+= UInt64(rest)
         recycleBuffer(index)
         enforceLimits(index)
-        if clients.connections[index].flags.contains(.throttled),
-            clients.connections[index].outputBytes < OutputSize.throttled
-        {
-            clients.endThrottle(index)
+        if clients.connections[index].flags.contains(anyOf: [.throttled, .holdsBudget]) {
+            sentLargeOutput(index)
         }
         let hasMore = !clients.connections[index].reply.buffer.isEmpty
         if hasMore || !clients.connections[index].flags.isDisjoint(with: [.closingAfterReply, .peerClosed]) {
             clients.addToFlushList(index)
+        }
+    }
+
+    @inline(never)
+    private mutating func sentLargeOutput(_ index: ConnectionIndex) {
+        if clients.connections[index].flags.contains(.holdsBudget) { clients.countFlight(index) }
+        if clients.connections[index].flags.contains(.throttled),
+            clients.connections[index].outputBytes < OutputSize.throttled
+        {
+            clients.endThrottle(index)
         }
     }
 

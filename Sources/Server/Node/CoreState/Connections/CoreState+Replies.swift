@@ -3,6 +3,7 @@ import CacheTables
 import Caching
 import Commands
 import Hooks
+import MemoryBudget
 import Reactor
 
 extension CoreState {
@@ -94,6 +95,7 @@ extension CoreState {
         // One that reads gets a line of any length.
         if clients.connections[index].outputBytes >= OutputSize.worthChecking {
             limitOutput(index)
+            if clients.flight.isOn { clients.countFlight(index) }
             guard !clients.connections[index].flags.contains(.closing) else { return }
         }
         clients.lendBuffer(index)
@@ -111,13 +113,26 @@ extension CoreState {
         if clients.connections[index].flags.contains(anyOf: .unlimited) { return }
         if clients.connections[index].dropsOutput { return clients.connections[index].dropOutput() }
         limitOutput(index)
+        if clients.flight.isOn { countLargeOutput(index) }
         let limit = base.tuning.outputLimit(of: clients.connections[index].flags)
         let isShared = clients.connections[index].flags.contains(.shared)
         guard isShared || (limit.hardBytes == 0 && limit.softBytes == 0) else { return }
         let held =
             clients.connections[index].flags.contains(.hasWaitingReads) ? WaitingReads<Never>.heldBytesMax : 0
         let patience = Int(clients.connections[index].patience) << 10 + held
-        if clients.connections[index].outputBytes >= OutputSize.throttled + patience { throttle(index) }
+        let most =
+            clients.flightLooks.isShort
+            ? min(FlightBudget.allowance, OutputSize.throttled) : OutputSize.throttled
+        if clients.connections[index].outputBytes >= most + patience { throttle(index) }
+    }
+
+    private mutating func countLargeOutput(_ index: ConnectionIndex) {
+        let bytes = clients.connections[index].outputBytes
+        guard bytes >= FlightBudget.allowance else { return }
+        clients.flightLooks.replyBytes = bytes
+        clients.countFlight(index)
+        lookAtRoom()
+        if clients.flightLooks.isShort { clients.connections[index].noteReply(isLarge: true) }
     }
 
     /// A connection may have so much output standing: beyond its class's limit it is closed.

@@ -21,6 +21,12 @@ extension CoreState {
         } else {
             Executor.execute(call, on: &own.shard, reply: &clients.connections[index].reply)
         }
+        return attachPins(to: index, since: start)
+    }
+
+    /// The reply since `start` has the frames of the values in `shard.pins`. Returns the bytes not copied.
+    @discardableResult @inline(never)
+    mutating func attachPins(to index: ConnectionIndex, since start: Int) -> Int {
         guard let pins = own.shard.pins.take(), !pins.isEmpty else { return 0 }
         return attach(
             pins.map { PinnedValue($0, from: own.lender ?? base.id, since: start) }, to: index, since: start,
@@ -42,7 +48,7 @@ extension CoreState {
     )
         -> Int
     {
-        // A reply that `endReply` will drop needs no values. Their copies would count toward `maxmemory`.
+        // A reply that `endReply` will drop needs no values.
         guard !clients.connections[index].flags.silencesReply else {
             own.endPins(of: pinned, &base)
             return pinned.byteCount
@@ -106,41 +112,16 @@ extension CoreState {
     }
 
     /// Puts as much of a connection's output into flight as may leave. False if that is nothing.
-    /// - Parameter copiesPins: it has pinned values, and the flags of that name. The send then ends behind the first.
-    @inline(never) mutating func beginPartialSend(_ index: ConnectionIndex, copiesPins: Bool) -> Bool {
+    @inline(never) mutating func beginPartialSend(_ index: ConnectionIndex) -> Bool {
         if clients.connections[index].flags.contains(.hasWaitingReads) {
-            guard beginSendAheadOfWaitingReads(index) else { return false }
-        } else {
-            let count = own.feedsAOF ? releasable(index) : clients.connections[index].reply.buffer.count
-            guard count > 0 else { return false }
-            let end = copiesPins ? min(count, clients.connections[index].pins.firstFrameEnd ?? count) : count
-            if clients.connections[index].heldCount > 0 {
-                clients.connections[index].heldCount =
-                    UInt32(exactly: Int(clients.connections[index].heldCount) + count - end) ?? 0
-            }
-            clients.connections[index].beginSend(end)
+            return beginSendAheadOfWaitingReads(index)
         }
-        if copiesPins { copyPinsInFlight(index) }
-        return true
-    }
-
-    /// Copies the pinned values into the replies that are about to be encrypted or translated.
-    private mutating func copyPinsInFlight(_ index: ConnectionIndex) {
-        let pinned = clients.connections[index].pins.take(before: clients.connections[index].inFlight.count)
-        guard !pinned.isEmpty else { return }
-        var whole = clients.lendBuffer(holding: clients.connections[index].inFlight.count + pinned.byteCount)
-        pinned.fill(clients.connections[index].inFlight.bytes, into: &whole)
-        swap(&whole, &clients.connections[index].inFlight)
-        clients.bufferPool.takeBack(whole, bytesMax: base.tuning.pooledBytesMax)
-        own.endPins(of: pinned, &base)
+        let count = releasable(index)
+        if count > 0 { clients.connections[index].beginSend(count) }
+        return count > 0
     }
 
     @inline(never) mutating func endPins(_ index: ConnectionIndex, isClosed: Bool) {
         own.endPins(of: clients.connections[index].pins.endSend(isClosed: isClosed), &base)
     }
-}
-
-extension Connection.Flags {
-    /// Its output is encrypted or translated, so a pinned value is copied when its turn to be sent has come.
-    static var copiesPins: Self { [.tls, .memcached] }
 }

@@ -17,6 +17,7 @@ extension CoreState {
         guard beginRun(of: connection) else { return first }
         let ahead = own.shard.lookahead
         var isPlain = self.isPlain && !clients.connections[connection].pipeline.credit.wantsLoan
+        if requests.count == 1, clients.flight.isOn, mayNeedTrial(batch.requests[first]) { isPlain = false }
         for index in requests {
             prefetch(behind: index, of: batch, ahead)
             let request = batch.requests[index]
@@ -25,6 +26,7 @@ extension CoreState {
             if isPlain, let done = executePlain(request, arguments) {
                 progress = done
             } else {
+                clients.flightLooks.isAtLastRequest = Int(request.base &+ request.length) == bytes.byteCount
                 progress =
                     concernsLoans(connection)
                     ? executeBesideLoans(request, arguments, input: bytes.from(Int(request.base)))
@@ -65,9 +67,9 @@ extension CoreState {
     /// Whether nothing on this core refuses, delays, limits or watches requests. It is derived, so that no feature has to keep it
     /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
     @inline(__always)
-    var isPlain: Bool { base.conditions.isEmpty && isUnhindered }
+    var isPlain: Bool { base.conditions.isEmpty && isUnhindered && !clients.flightLooks.isShort }
 
-    /// All of `isPlain` but the conditions.
+    /// All of `isPlain` that concerns a primary's stream too.
     @inline(__always)
     var isUnhindered: Bool {
         !pause.isActive && !snapshots.isWalking
@@ -167,6 +169,8 @@ extension CoreState {
                 || caching.stampedePrefixes.isOn && caching.protects(command, arguments)
             {
                 routeCaching(index, call, profile)
+            } else if clients.flight.isOn, let progress = routeOnTrial(request, call, profile) {
+                progress
             } else if let account = clients.replyAccount(index, base) {
                 routeLimited(index, call, profile, account)
             } else {

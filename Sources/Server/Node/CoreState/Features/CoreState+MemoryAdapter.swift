@@ -9,6 +9,7 @@ extension CoreState {
             countClientBytes()
         }
         own.evictAndCompact(at: pace, &base)
+        followFlight()
     }
 
     /// Asks the limits that a write is under, one after the other, until one does not let it go.

@@ -19,7 +19,7 @@ extension Connection.Flags {
         [
             .open, .counted, .authenticated, .restricted, .unixSocket, .noEvict, .noTouch, .readOnly,
             .followsRedirects, .stepping,
-            .sending, .hasStreak, .mayMigrate,
+            .sending, .hasStreak, .mayMigrate, .hadLargeReply,
         ]
     }
 }

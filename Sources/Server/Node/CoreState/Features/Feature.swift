@@ -113,7 +113,7 @@ extension CoreState {
     private mutating func deadline(of feature: Feature) -> Instant? {
         switch feature {
         case .keyGroups: own.keyGroups.isScanning ? .past : nil
-        case .memory: own.memoryFeatureDeadline(mode, base)
+        case .memory: earlier(own.memoryFeatureDeadline(mode, base), flightDeadline)
         case .compression: compressionDeadline
         case .diskWaits: base.instant.advanced(byMillis: 1)
         case .blocking: waitersDeadline

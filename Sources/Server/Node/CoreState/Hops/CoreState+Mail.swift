@@ -126,6 +126,7 @@ extension CoreState {
     /// Hands each reply of a batch that has come back to whoever asked for it.
     mutating func deliver(_ batch: HopBatch) {
         precondition(batch.origin == base.id, "a batch comes home")
+        if batch.flightBytes > 0 { base.node.memory.flight.add(-exchange(&batch.flightBytes, with: 0)) }
         if batch.block != nil, holdReplies(of: batch) { return }
         // A SCAN or RANDOMKEY in a transaction goes on to the next shard, and must do so at the time of that transaction.
         let stopped = batch.timeOfHolders.map { base.clock.stop(at: $0) }
@@ -216,6 +217,8 @@ extension CoreState {
         case .watching(let socket, let ticket):
             if case .watch(let watch, _) = body.attachment(of: request) { watch.isAwaited = false }
             fulfil(socket, ticket: ticket, with: RawSpan())
+        case .lackingRoom(let socket, let ticket):
+            repeatLater(body.arguments(of: request), of: socket, ticket: ticket)
         case .waitingRead(let socket, let number):
             takeRepeat(body.reply(index), number, of: socket)
         case .scanning(let socket, let ticket, let shard, _, _):

@@ -3,9 +3,9 @@ import Hooks
 import Keyspace
 import MemoryBudget
 
-// What the connections and their scripts take: it counts toward `maxmemory`, as in Redis, so that the process stays within it.
+// What the connections and their scripts take. It counts toward `maxmemory`, except for their buffers, which have the `FlightBudget`.
 extension CoreState {
-    /// Counts the connections' memory. Looks at every connection: once a second, and when some have gone.
+    /// Counts the connections' memory. Looks at every connection: once a second, and more often while keys are evicted.
     package mutating func countClientBytes() {
         // What a running script works with has its own limit, and no key is evicted for it.
         if scripting.suspended == nil, !base.clock.isStopped {
@@ -13,35 +13,15 @@ extension CoreState {
                 memoryOfCore: replication.configuredMaxMemory / base.coreCount)
             own.memory.scriptBytes = scripting.code.byteCount(withSources: base.id == .first)
         }
-        var sum = clients.connections.byteCount
         let spare =
-            clients.bufferPool.bytes + caching.byteCount(with: own.shard) + own.memory.scriptBytes
-            + own.compression.dictionaryBytes
-        // Beyond `maxmemory-clients` it is clients that go, not keys.
-        guard base.tuning.clientBytesMax == 0 else {
-            sum += min(
-                clients.clientBudget.bytes + clients.clientBudget.backlogBytes, base.tuning.clientBytesMax)
-            return own.memory.setClientBytes(sum, spare: spare, at: base.instant)
-        }
-        // A pinned value counts with its key while it has one.
-        sum += own.shard.orphanedPinnedBytes
-        var arriving = ArrivingRequests(limit: base.tuning.maxMemory)
+            caching.byteCount(with: own.shard) + own.memory.scriptBytes + own.compression.dictionaryBytes
+        var (state, buffers) = (clients.connections.byteCount, own.shard.orphanedPinnedBytes)
         for index in clients.connections.indices
         where clients.connections[index].flags.intersection([.open, .closing]) == .open {
-            // A large value counts on the core that stores it, a moment before this copy is freed.
-            sum +=
-                clients.connections[index].bufferBytes - clients.connections[index].order.largeRequestBytes
-                - clients.connections[index].pins.byteCount + stateBytes(of: index)
-            arriving.add(
-                clients.connections[index].queryBuffer.residentBytes,
-                awaiting: clients.connections[index].parser.awaitedLength)
-            if let request = clients.connections[index].memcached?.session.arrivingRequest {
-                arriving.add(request.bufferBytes, awaiting: request.length)
-            }
+            state += stateBytes(of: index)
+            buffers += clients.connections[index].bufferBytes
         }
-        let limit = Thresholds(base.tuning.maxMemory, cores: base.coreCount)
-        clients.requestBuffers.isScarce = limit.limit > 0 && sum + spare > limit.scarceBuffers
-        own.memory.setClientBytes(sum, arriving: arriving.bytes, spare: spare, at: base.instant)
+        own.memory.setClientBytes(state, buffers: buffers, spare: spare, at: base.instant)
     }
 
     /// Memory of a client outside its buffers: its names, subscriptions, blocked request and tracked prefixes.
@@ -71,8 +51,8 @@ extension Connection {
     }
     /// Bytes of buffers for what it is answered. Pinned values count too.
     package var outputCapacity: Int { reply.buffer.capacity + inFlight.capacity + pins.byteCount }
-    /// Bytes of all that it has asked and is answered, also on the way to other cores.
-    var bufferBytes: Int { inputCapacity + outputCapacity + order.bytesKept }
+    /// Bytes of all that it has asked and is answered, also on the way to other cores. A pinned value counts with its shard.
+    var bufferBytes: Int { inputCapacity + reply.buffer.capacity + inFlight.capacity + order.bytesKept }
 }
 
 // `maxmemory-clients`: as soon as the buffers of all clients together take more, the node's largest clients are disconnected.

@@ -148,6 +148,7 @@ extension CoreState {
                 reply: &clients.connections[index].reply)
         else { return false }
         _ = base.statistics.noteCall(StatIndex(.mcread), tracksLatency: base.tuning.tracksLatency)
+        if own.shard.pins != nil { attachPins(to: index, since: start) }
         if clients.connections[index].mayHaveLargeOutput { endReply(index, since: start) }
         return true
     }
@@ -198,7 +199,7 @@ extension CoreState {
 
     /// A large request gets two of `requestBuffers`: one to arrive in, and with its last bytes one for its command.
     private mutating func bufferForCommands(of client: MemcachedClient, receiving count: Int) -> ByteBuffer {
-        let length = client.session.arrivingRequest.length
+        let length = client.session.arrivingLength
         guard RequestBuffers.sizes.contains(length) else { return clients.bufferPool.lend() ?? ByteBuffer() }
         client.session.preparePending { clients.requestBuffers.prepare(&$0, for: count, of: $1) }
         var commands = ByteBuffer()
@@ -218,7 +219,12 @@ extension CoreState {
         var buffer =
             count - final < OutputSize.worthChecking
             ? clients.bufferPool.lend() ?? ByteBuffer() : clients.lendBuffer(holding: count - final)
-        client.session.translateReplies(clients.connections[index].inFlight.bytes.from(final), into: &buffer)
+        if clients.connections[index].pins.sendingBytes == 0 {
+            client.session.translateReplies(
+                clients.connections[index].inFlight.bytes.from(final), into: &buffer)
+        } else {
+            translateAroundPins(index, of: client, from: final, into: &buffer)
+        }
         if final == 0 {
             swap(&buffer, &clients.connections[index].inFlight)
         } else {
@@ -233,5 +239,25 @@ extension CoreState {
         clients.connections[index].leaveFlushList()
         closeIfDone(index)
         return false
+    }
+
+    /// Translates the frames of pinned values, and moves the values to their places in the result.
+    private mutating func translateAroundPins(
+        _ index: ConnectionIndex, of client: MemcachedClient, from start: Int, into text: inout ByteBuffer
+    ) {
+        let pinned = clients.connections[index].pins.sending
+        var values = pinned.map { OmittedValue(offset: $0.offset - start, byteCount: $0.pin.byteCount) }
+        client.session.translateReplies(
+            clients.connections[index].inFlight.bytes.from(start), omitting: &values, into: &text)
+        var (kept, dropped): ([PinnedValue], [PinnedValue]) = ([], [])
+        for (value, place) in zip(pinned, values) {
+            if let offset = place.offset {
+                kept.append(value.moved(by: start + offset - value.offset))
+            } else {
+                dropped.append(value)
+            }
+        }
+        clients.connections[index].pins.replaceSending(with: kept)
+        own.endPins(of: dropped, &base)
     }
 }

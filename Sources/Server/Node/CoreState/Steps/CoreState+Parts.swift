@@ -209,7 +209,7 @@ extension CoreState {
             return concludeRetry(waiter, for: key, reply: reply.buffer.bytes, wait: wait)
         }
         note(step, reply: reply.buffer.bytes)
-        if wait != nil, let command = step.work.command { base.takeBackCall(of: command.id) }
+        if wait != nil, let command = step.work.command { base.takeBackBlockingCall(of: command.id) }
         let blocked = wait.map { ($0, step.request) }
         fulfil(step.client.socket, ticket: step.client.ticket, with: reply.buffer.bytes, or: blocked)
     }

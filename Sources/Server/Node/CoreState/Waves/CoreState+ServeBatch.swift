@@ -2,6 +2,7 @@ import Buffers
 import Commands
 import Hooks
 import Keyspace
+import MemoryBudget
 import Reactor
 import Wire
 
@@ -16,9 +17,18 @@ extension CoreState {
         batch.body.mayPin = true
         serveAll(batch)
         servedBytes += batch.body.replies.buffer.count
+        if batch.body.replies.buffer.count >= FlightBudget.allowance { countInFlight(batch) }
         if let stopped { base.clock.resume(stopped) }
         let origin = batch.origin
         base.outbox.post(.replies(batch), to: origin)
+    }
+
+    @inline(never)
+    private mutating func countInFlight(_ batch: HopBatch) {
+        guard clients.flight.isOn else { return }
+        batch.flightBytes = batch.body.replies.buffer.count
+        base.node.memory.flight.add(batch.flightBytes)
+        lookAtRoom()
     }
 
     @inline(__always)
@@ -50,10 +60,8 @@ extension CoreState {
                     serveJoining(at: index, &body, of: origin, mayWait: mayWait)
                 } else if own.isPlain(at: index, in: body) {
                     serveOne(at: index, &body, of: origin, isPlain: true)
-                } else if body.requests[index].attachment == nil {
-                    serveOne(at: index, &body, of: origin)
                 } else {
-                    serveAttached(at: index, &body, of: origin, mayWait: mayWait)
+                    serveSpecial(at: index, &body, of: origin, mayWait: mayWait)
                 }
                 if own.answerLengths.count > firstAnswer {
                     own.endShare(at: index, &body, from: firstAnswer)
@@ -82,10 +90,8 @@ extension CoreState {
         let recorded = own.effects.commandCount
         if own.isPlain(at: index, in: body) {
             serveOne(at: index, &body, of: origin, isPlain: true)
-        } else if body.requests[index].attachment == nil {
-            serveOne(at: index, &body, of: origin)
         } else {
-            serveAttached(at: index, &body, of: origin, mayWait: mayWait)
+            serveSpecial(at: index, &body, of: origin, mayWait: mayWait)
         }
         guard own.blocks.batch.isCollecting else { return }
         if !isSettled, own.shard.hasRemovals || own.effects.commandCount != recorded {
@@ -96,22 +102,26 @@ extension CoreState {
         serveWaiters()
     }
 
-    /// EXEC, WATCH or a script.
+    /// Any request that is not plain.
     @inline(never)
-    private mutating func serveAttached(
+    private mutating func serveSpecial(
         at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, mayWait: Bool
     ) {
         switch body.attachment(of: body.requests[index]) {
-        case nil: break
+        case nil where body.requests[index].isTrial: serveTrial(at: index, &body, of: origin)
+        case nil: serveOne(at: index, &body, of: origin)
         case .exec(let count, let watched): serveExec(at: index, count: count, watched, &body, of: origin)
         case .script(let script): serve(script, at: index, &body)
         case .watch(let watch, let isBehind): serve(watch, at: index, &body, mayWait: mayWait && isBehind)
         }
     }
 
+    /// - Parameter isCharged: its reply counts against its client's limits.
     @inline(never)
-    mutating func serveOne(at index: Int, _ body: inout HopBatch.Body, of origin: CoreID) {
-        serveOne(at: index, &body, of: origin, isPlain: false)
+    mutating func serveOne(
+        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, isCharged: Bool = true
+    ) {
+        serveOne(at: index, &body, of: origin, isPlain: false, isCharged: isCharged)
     }
 
     /// - Parameter isPlain: a constant, so that the compiler leaves out what a plain request does not need.
@@ -121,15 +131,15 @@ extension CoreState {
         @inline(__always)
     #endif
     private mutating func serveOne(
-        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, isPlain: Bool
+        at index: Int, _ body: inout HopBatch.Body, of origin: CoreID, isPlain: Bool, isCharged: Bool = false
     ) {
-        let (charge, mayPin) = (isPlain ? nil : body.charge(at: index), body.mayPin)
+        let (charge, mayPin) = (!isCharged ? nil : body.charge(at: index), body.mayPin)
         let spent = serve(
             at: index, &body.requests, &body.replies, charge: charge, mayPin: mayPin, of: origin,
             isPlain: isPlain)
         if !isPlain, body.requests[index].flags.contains(.mayBlock), let wait = body.replies.takeWait() {
             body.note(wait, at: index)
-            base.takeBackCall(of: body.requests[index].command)
+            base.takeBackBlockingCall(of: body.requests[index].command)
         }
         if own.shard.pins != nil { own.keepPins(in: &body, base) }
         if spent >= base.tuning.noteworthyCycles { base.noteSlow(spent, at: index, in: &body, of: origin) }

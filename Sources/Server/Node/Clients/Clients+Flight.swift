@@ -1,0 +1,113 @@
+import Bounds
+import Buffers
+import Hooks
+import MemoryBudget
+import Reactor
+
+/// What a core has last seen of the `FlightBudget`. Lives on one core.
+struct FlightLooks {
+    /// It has no room.
+    var isShort = false
+    /// Nothing follows the request at hand in its connection's input.
+    var isAtLastRequest = false
+    /// The size of the latest large reply, which is the guess for those that wait.
+    var replyBytes = 0
+    var nextResize = Instant.past
+    var nextStallCheck = Instant.past
+}
+
+// What a connection counts in the `FlightBudget`, and how it asks for more.
+extension Clients {
+    /// Brings the budget up to date with a connection's buffers.
+    @inline(never)
+    mutating func countFlight(_ index: ConnectionIndex) {
+        let flags = connections[index].flags
+        let isLarge =
+            connections[index].inputBytes + connections[index].outputBytes >= FlightBudget.allowance
+            && flags.isDisjoint(with: .unlimited) && flight.isOn
+        // The reply of another core may be what the grant was for.
+        let keepsGrant =
+            flags.contains(anyOf: [.hasRoom, .awaitsRoom])
+            || flags.contains(.holdsBudget) && !connections[index].order.isEmpty
+        if isLarge || keepsGrant {
+            connections[index].holdBudget()
+            flight.count(connections[index].bufferBytes, of: index, keepsGrant: keepsGrant)
+        } else if flags.contains(.holdsBudget) {
+            connections[index].releaseBudget()
+            flight.release(index)
+        }
+    }
+
+    /// Has a connection in the middle of a large request wait for room, unless it has that.
+    mutating func admitUpload(_ index: ConnectionIndex, _ base: inout CoreBase) {
+        let flags = connections[index].flags
+        guard
+            flags.isDisjoint(
+                with: Connection.Flags.neverWaitsForRoom.union([
+                    .refusing, .executing, .peerClosed, .awaitsRoom,
+                ]))
+        else { return }
+        let (known, received) = connections[index].upload
+        guard known > FlightBudget.allowance, !flags.contains(.hasRoom) || !flight.covers(known, of: index)
+        else { return }
+        // Of a request with many arguments only a part is known.
+        askForRoom(
+            flags.contains(.hasRoom) ? max(known, 2 * received) : known + FlightBudget.allowance / 2, index,
+            &base)
+    }
+
+    mutating func askForRoom(_ bytes: Int, _ index: ConnectionIndex, _ base: inout CoreBase) {
+        guard !flight.ask(for: bytes, by: index, at: base.instant) else {
+            return connections[index].getRoom()
+        }
+        connections[index].awaitRoom()
+        base.statistics.counters.bufferWaits += 1
+        noteSituation("a request waits for room to arrive in", if: connections[index].wait == nil)
+    }
+
+    /// A buffered request of the connection has run.
+    @inline(never)
+    mutating func useRoom(_ index: ConnectionIndex) {
+        if connections[index].useRoom() { flight.cancelWait(of: index) }
+    }
+
+    mutating func leaveFlight(_ index: ConnectionIndex) {
+        useRoom(index)
+        flight.release(index)
+    }
+
+    /// Whether a client holds a part of the budget and does nothing to free it.
+    func hasStalled(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
+        let excused: Connection.Flags = [
+            .neverWaitsForRoom, .resuming, .executing, .held, .awaitsSnapshot, .dropsOutput, .closing,
+            .noEvict,
+        ]
+        return connections[index].flags.isDisjoint(with: excused)
+            && isSilent(index, forMillis: Self.stallMillis, base)
+    }
+
+    private static var stallMillis: Int64 { Bound.fixed(2000, .promised) }
+}
+
+extension Connection.Flags {
+    /// It is the node's own, or carries the requests of many clients, whose small ones would wait too.
+    static var neverWaitsForRoom: Self { [.unlimited, .shared, .regionLink] }
+}
+
+extension Connection {
+    /// Bytes of requests that are kept for it, here and on other cores.
+    fileprivate var inputBytes: Int {
+        queryBuffer.count + (memcached?.session.pendingBytes ?? 0) + (transaction?.usedBytes ?? 0)
+            + order.requestBytes
+    }
+
+    /// Of its incomplete request: how long that is at least, and how much has come.
+    fileprivate var upload: (known: Int, received: Int) {
+        if let client = memcached {
+            let received = client.session.pendingBytes
+            return (max(received, client.session.arrivingLength), received)
+        }
+        let received = queryBuffer.count
+        return (received > 0 ? received + parser.missingBytes(after: received) : 0, received)
+    }
+}

@@ -1,0 +1,128 @@
+"""Crowds that read or write a few values at once evict nothing, and keep the process near its limit."""
+
+import random
+from contextlib import ExitStack
+
+import pytest
+
+from support import crowds, settings, tls
+from support.memcached import with_port
+from support.ports import free_port
+from support.resp import ConnectionClosed, encode
+from support.waiting import wait_for
+
+MIB = 1 << 20
+LIMIT = 64 * MIB
+CLIENTS = 150
+# What docs/memory.md states for two cores: the budget, a request for each core, the allowances, and the receive buffers.
+GROWTH_MAX = 40 * MIB
+RESP_FORMS = ["GET", "MGET", "MULTI"]
+MEMCACHED_FORMS = ["get", "gat 0", "mg", "mg N0", "binary"]
+
+
+def filled(start, cores, is_secure=False, **directives):
+    """A cache that is just too empty to evict once it has 6 MiB more."""
+    directives |= {"maxmemory": LIMIT, "maxmemory-policy": "allkeys-lru"}
+    if is_secure:
+        directives |= {"tls-port": free_port(), "tls-memcached": "yes", **tls.identity().directives}
+    node = with_port(start, directives, cores=cores)
+    node.resp = ("127.0.0.1", directives["tls-port"]) if is_secure else node.address
+    with node.connect() as client:
+        for first in range(0, 5000, 500):
+            client.pipeline([("SET", f"row:{number}", "r" * 10_000) for number in range(first, first + 500)])
+    return node
+
+
+def run_crowd(node, address, plans, chance, is_secure=False):
+    context = tls.identity().context() if is_secure else None
+    members = [crowds.Member(address, plan, chance.choice([16 << 10, 64 << 10, MIB]), context) for plan in plans]
+    node.forget_peak()
+    before = node.rss()
+    crowds.run(members)
+    info = node.info()
+    assert info["evicted_keys"] == "0"
+    assert node.peak_rss() - before < GROWTH_MAX
+    wait_for(lambda: node.info()["shard_bytes_lent"] == node.info()["buffer_waiters"] == "0")
+
+
+@pytest.mark.each_value_once()
+@pytest.mark.parametrize("cores", [1, 2])
+@pytest.mark.parametrize("is_secure", [False, True], ids=["plain", "TLS"])
+@pytest.mark.parametrize("writers", [0, 0.3, 1], ids=["readers", "both", "writers"])
+@pytest.mark.parametrize("form", RESP_FORMS + MEMCACHED_FORMS)
+def test_a_crowd_costs_no_key(start, form, writers, is_secure, cores):
+    chance = random.Random(f"{settings.seed()} {form} {writers} {is_secure} {cores}")
+    node = filled(start, cores, is_secure)
+    sizes = [chance.randrange(500_000, 1_000_000) for _ in range(3)] + [int(600 * 100 ** chance.random()) for _ in range(12)]
+    items = [(b"shared:%d" % number, chance.randbytes(size)) for number, size in enumerate(sizes)]
+    with node.connect() as client:
+        client.pipeline([("SET", *item) for item in items])
+    writes = [crowds.write(form, *item) for item in items[:4]]
+
+    def exchange():
+        if chance.random() < writers:
+            return chance.choice(writes)
+        return crowds.read(form, [chance.choice(items[:3])] if chance.random() < 0.5 else chance.choices(items[3:], k=60))
+
+    plans = [[exchange(), exchange()] for _ in range(CLIENTS)]
+    run_crowd(node, node.resp if form in RESP_FORMS else node.memcached, plans, chance, is_secure)
+
+
+@pytest.mark.parametrize("directives", [{}, {"appendonly": "yes"}, {"client-output-buffer-limit": "normal 32mb 0 0"}], ids=str)
+def test_readers_of_a_collection_wait_for_room(start, cores, directives):
+    chance = random.Random(settings.seed())
+    node = filled(start, cores, **directives)
+    elements = [chance.randbytes(5000) for _ in range(160)]
+    with node.connect() as client:
+        client.ask("RPUSH", "feed", *elements)
+        client.ask("CONFIG", "RESETSTAT")
+    feed = crowds.Exchange(encode("LRANGE", "feed", 0, -1), (encode(*elements),))
+    length = crowds.Exchange(encode("LLEN", "feed"), (b":160\r\n",))
+    run_crowd(node, node.address, [[feed, length, feed] for _ in range(CLIENTS)], chance)
+    info = node.info()
+    assert int(info["buffer_waits"]) > 0
+    assert info["cmdstat_lrange"].startswith(f"calls={2 * CLIENTS},") and int(info["keyspace_hits"]) == 3 * CLIENTS
+
+
+def test_stalled_uploads_are_closed_and_hold_up_nobody(start, cores):
+    node = filled(start, cores)
+    with ExitStack() as stack:
+        stalled = [stack.enter_context(node.connect()) for _ in range(40)]
+        for client in stalled:
+            client.send(encode("SET", "stalled", bytes(2 * MIB))[:1000])
+            client.send(bytes(40_000))
+        wait_for(lambda: int(node.info()["buffer_waiters"]) > 0)
+        with node.connect() as client:
+            assert client.pipeline([("SET", "small", 1), ("GET", "small")]) == [b"+OK\r\n", b"$1\r\n1\r\n"]
+            assert client.ask("SET", "large", bytes(MIB)) == "OK"
+        with pytest.raises(ConnectionClosed):
+            stalled[0].read()
+        node.wait_for_log("stalled in a large request or reply")
+    assert node.info()["evicted_keys"] == "0"
+
+
+def test_a_pipeline_that_is_written_whole_before_it_is_read_ends(start, cores):
+    node = filled(start, cores)
+    with node.connect() as client:
+        client.ask("RPUSH", "feed", *["e" * 1000] * 100)
+        padding = "p" * 100_000
+        replies = client.pipeline([("LRANGE", "feed", 0, -1), ("ECHO", padding)] * 300)
+    assert set(replies) == {encode(*["e" * 1000] * 100), encode(padding)[4:]}
+    assert node.info()["evicted_keys"] == "0"
+
+
+def test_waits_end_with_the_limit(start, cores):
+    node = filled(start, cores)
+    request = encode("SET", "value", bytes(2 * MIB))
+    with ExitStack() as stack:
+        writers = [stack.enter_context(node.connect()) for _ in range(40)]
+        for client in writers:
+            assert client.ask("CLIENT", "NO-EVICT", "ON") == "OK"
+            client.send(request[:40_000])
+        wait_for(lambda: int(node.info()["buffer_waiters"]) > 0)
+        with node.connect() as client:
+            client.ask("CONFIG", "SET", "maxmemory", 0)
+        assert node.info()["buffer_waiters"] == "0"
+        for client in writers:
+            client.send(request[40_000:])
+            assert client.read() == b"+OK\r\n"
