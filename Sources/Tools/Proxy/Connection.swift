@@ -23,6 +23,9 @@ class Connection {
     /// The peer reads no more, so `output` is dropped.
     final var discardsOutput = false
     final var isClosed = false
+    /// Nil while it is among the `AwakeConnections`. A new one joins them with its first event.
+    final var restingBytes: (kept: Int, spare: Int)? = (0, 0)
+    final var hasAlarm = false
 
     final var actsWhenSent: Bool { closesWhenSent || sendingSide == .endsWhenSent }
 
@@ -34,6 +37,9 @@ class Connection {
     }
 
     func received(_ bytes: RawSpan, _ router: Router) { input.append(bytes) }
+
+    /// Its rest has ended.
+    func wake(in router: Router) {}
 
     /// A send has succeeded or failed while `awaitsSend` was set.
     func sendEnded(_ router: Router) {}

@@ -87,6 +87,8 @@ final class ProxyContext: Sendable {
     let waitingReads = Atomic(0)
     let clientBufferBytes = Atomic(0)
     let evictedClients = Atomic(0)
+    let overloadedThreads = Atomic(0)
+    let overloads = Atomic(0)
     let forcedMisses = Atomic(0)
     let replicaFailures = Atomic(0)
     let hotKeyCount = Atomic(0)

@@ -50,6 +50,8 @@ extension ProxyContext {
                 "proxy_slots_uncovered:\(Slot.count - map.coveredSlotCount)",
                 "proxy_forced_misses:\(forcedMisses.load(ordering: .relaxed))",
                 "proxy_replica_failures:\(replicaFailures.load(ordering: .relaxed))",
+                "proxy_overloaded_threads:\(overloadedThreads.load(ordering: .relaxed))",
+                "proxy_overloads:\(overloads.load(ordering: .relaxed))",
                 "proxy_scripts:\(scripts.count)", "proxy_script_bytes:\(scripts.bytes)",
             ],
             "Keyspace": [],

@@ -7,6 +7,8 @@ import Wire
 
 /// The state of one proxy thread.
 final class Router {
+    static let tickMillis: UInt64 = 50
+
     let context: ProxyContext
     let options: ProxyOptions
     let commands = CommandIndex()
@@ -18,6 +20,7 @@ final class Router {
     var map = SlotMap()
     var clients: [Int: Client] = [:]
     var backends: [Backend.Key: Backend] = [:]
+    var awake = AwakeConnections()
     /// At most one per client, `ownLogin`, and `unusedLoginsMax` more.
     var logins: [Credentials?: Login]
     /// For the proxy's own questions. Clients share it if they give the same credentials.
@@ -87,8 +90,16 @@ final class Router {
 
     func schedule(_ connection: Connection) {
         guard !connection.isScheduled else { return }
+        wake(connection)
         connection.isScheduled = true
         scheduled.append(connection)
+    }
+
+    /// This thread has begun or ceased to accept connections slowly.
+    func reportOverload(_ pacing: AcceptPacing) {
+        context.overloadedThreads.add(pacing.isShedding ? 1 : -1, ordering: .relaxed)
+        if pacing.isShedding { context.overloads.add(1, ordering: .relaxed) }
+        log.log(level: pacing.isShedding ? .warning : .notice, "\(pacing.notice)")
     }
 
     /// Logs at most one line per second.
@@ -99,14 +110,15 @@ final class Router {
     }
 
     func tick() {
-        nextTick = now.advanced(byMillis: 50)
+        nextTick = now.advanced(byMillis: Self.tickMillis)
+        wakeThoseDue()
         context.commandsProcessed.add(exchange(&commandCount, with: 0), ordering: .relaxed)
         context.heldRequests.add(held.count - reportedHeld, ordering: .relaxed)
         reportedHeld = held.count
         adoptOwnLogin()
         reviewDeparted()
         silenceNanos.removeAll()
-        for backend in backends.values where !backend.requests.isEmpty {
+        for backend in awake.backends where !backend.requests.isEmpty {
             if backend.isReady, keepWaiting(on: backend) { continue }
             if isSlowReplica(backend) {
                 avoidReplica(at: backend.endpoint)
@@ -117,7 +129,7 @@ final class Router {
             let limit = backend.isReady ? timeoutNanos : min(timeoutNanos, Backend.connectNanosMax)
             if now.nanoseconds(since: backend.lastProgress) > limit { close(backend, because: "timed out") }
         }
-        for client in clients.values where client.tracking != nil { reviewTracking(of: client) }
+        for client in awake.clients where client.tracking != nil { reviewTracking(of: client) }
         moveSubscriptions()
         sendSignsOfLife()
         if !replicaHealth.isEmpty { probeReplicas() }
@@ -132,6 +144,7 @@ final class Router {
         updateRecords()
         traffic.report(to: context)
         slowSinceTick = 0
+        letIdleRest()
     }
 
     func adoptLatestMap() {

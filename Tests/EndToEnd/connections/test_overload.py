@@ -41,10 +41,13 @@ def test_new_clients_wait_outside_and_no_request_is_lost(start, folder, backend)
         sent = send_until_kept_out(node, SLOW_WRITE, 2000)
         with Connection(path, timeout=60) as operator:
             assert operator.ask("PING") == b"PONG"
+        node.wait_for_log("overloaded: many clients have left")
         wait_for(lambda: established.ask("GET", "count") == b"%d" % sent, "a request has not run", seconds=120, every=0.2)
     with contextlib.ExitStack() as stack:
         clients = [stack.enter_context(node.connect(timeout=60)) for _ in range(100)]
         assert all(client.ask("PING") == b"PONG" for client in clients)
+    node.wait_for_log("no longer overloaded")
+    assert node.info()["overloaded_cores"] == "0" and int(node.info()["overloads"]) > 0
 
 
 @pytest.mark.long
@@ -56,3 +59,23 @@ def test_the_proxy_does_the_same(cluster):
         sent = send_until_kept_out(proxy, encode("INCR", "count") + encode("MGET", *range(1000)) * 2, 4000)
         wait_for(lambda: node.ask("GET", "count") == b"%d" % sent, "a request has not run", seconds=120, every=0.2)
         assert proxy.ask("PING") == b"PONG"
+        proxy.wait_for_log("no longer overloaded")
+        wait_for(lambda: proxy.info()["proxy_overloaded_threads"] == "0")
+        assert int(proxy.info()["proxy_overloads"]) > 0
+
+
+def test_blocked_clients_that_leave_a_proxy_are_no_overload(cluster):
+    cluster.start(1)
+    [node] = cluster.form(primaries=1).nodes
+    with Proxy("--cluster", node) as proxy:
+        with contextlib.ExitStack() as stack:
+            for _ in range(100):
+                stack.enter_context(proxy.connect()).send(encode("BRPOP", "jobs", 0))
+            wait_for(lambda: node.info()["blocked_clients"] == "100")
+        with contextlib.ExitStack() as stack:
+            busy = [stack.enter_context(proxy.connect()) for _ in range(20)]
+            for client in busy:
+                client.send(encode("MGET", *range(1000)) * 5)
+            assert all(len(client.read_many(5)) == 5 for client in busy)
+        wait_for(lambda: node.info()["blocked_clients"] == "0")
+        assert proxy.info()["proxy_overloads"] == "0"

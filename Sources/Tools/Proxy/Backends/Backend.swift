@@ -146,6 +146,8 @@ final class Backend: Connection {
         if let client = recipient.take() { client.heldReplyBytes -= input.count }
     }
 
+    override func wake(in router: Router) { router.noteAwake(self) }
+
     override func received(_ bytes: RawSpan, _ router: Router) { router.receive(bytes, from: self) }
 
     override func failed(_ reason: String, _ router: Router) {

@@ -141,6 +141,7 @@ extension Router {
         (backend.owner, backend.lastProgress, backends[key]) = (owner, now, backend)
         owner?.ownBackends.append(backend)
         identify(backend)
+        wake(backend)
         return backend
     }
 
@@ -152,8 +153,8 @@ extension Router {
 
     /// At every tick. Relays close idle connections; a node ignores an empty line.
     func sendSignsOfLife() {
-        for backend in backends.values
-        where backend.isReady && backend.mustStayOpen && backend.sendingSide == .open {
+        for backend in awake.backends
+        where !backend.isClosed && backend.isReady && backend.mustStayOpen && backend.sendingSide == .open {
             guard now >= max(backend.lastProgress, backend.lastSignOfLife).advanced(byMillis: 3000) else {
                 continue
             }

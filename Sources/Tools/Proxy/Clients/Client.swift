@@ -345,6 +345,8 @@ final class Client: Connection {
         router.resumeLater(self)
     }
 
+    override func wake(in router: Router) { router.noteAwake(self) }
+
     override func peerClosed(_ router: Router) {
         router.noteDeparture(of: self)
         router.endInput(of: self)

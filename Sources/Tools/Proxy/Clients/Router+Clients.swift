@@ -91,6 +91,7 @@ extension Router {
     /// Nothing more is read from the client. It is closed once its requests are answered.
     func endInput(of client: Client) {
         client.hasEndedInput = true
+        client.ownBackends.forEach(wake)
         client.ownBackends.forEach(passOnDeparture)
         resumeLater(client)
     }
@@ -107,6 +108,7 @@ extension Router {
     @inline(__always)
     func resumeLater(_ client: Client) {
         guard !client.isResumable else { return }
+        wake(client)
         client.isResumable = true
         resumable.append(client)
     }

@@ -83,7 +83,7 @@ extension Router {
     /// Every tick, and before a listing.
     func updateRecords() {
         context.directory.withLock { records in
-            for client in clients.values {
+            for client in awake.clients where !client.isClosed {
                 let load = (client.pending.count, client.outputBytes)
                 if client.isRecorded, client.recordedLoad == load { continue }
                 (client.isRecorded, client.recordedLoad) = (true, load)

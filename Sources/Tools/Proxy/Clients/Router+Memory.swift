@@ -73,8 +73,10 @@ struct MemoryUse {
 extension Router {
     /// At every tick, and whenever the use may have grown by an eighth of the share.
     func limitMemory() {
-        var (requests, small, unparsed, kept, spare) = (0, 0, 0, 0, 0)
-        for client in clients.values {
+        var (requests, small, unparsed, kept, spare) = (
+            0, 0, 0, awake.restingBytes.kept, awake.restingBytes.spare
+        )
+        for client in awake.clients where !client.isClosed {
             if client.isStalled { client.mayFinishSince = nil }
             client.isSlowToFinish = client.mayFinishSince.map { now >= $0.advanced(byMillis: 1000) } ?? false
             kept += client.keptBytes
@@ -86,12 +88,13 @@ extension Router {
             if client.hasSmallRequest { small += 2 * client.requestBytes }
             if !client.isSlowToFinish { unparsed += client.inputCapacity }
         }
-        for backend in backends.values {
+        for backend in awake.backends where !backend.isClosed {
             requests += backend.output.count + backend.sending.count + abandonedBytes(on: backend)
             spare += backend.spareBytes
         }
         if kept > memory.share { kept = evictClients(keeping: kept) }
         if spare > memory.share / 4 {
+            wakeAll()
             for client in clients.values { client.freeSpareBuffers() }
             for backend in backends.values { backend.freeSpareBuffers() }
         }
@@ -158,7 +161,7 @@ extension Router {
 
 extension Connection {
     /// What its empty buffers keep for their next use.
-    fileprivate var spareBytes: Int {
+    var spareBytes: Int {
         (input.isEmpty ? input.capacity : 0) + (output.isEmpty ? output.capacity : 0)
             + (sending.isEmpty ? sending.capacity : 0)
     }
@@ -201,7 +204,7 @@ extension Client {
     }
 
     /// What only the client itself can free.
-    fileprivate var keptBytes: Int {
+    var keptBytes: Int {
         unreadBytes + (transaction?.commands.count ?? 0)
             + (isBlocked ? requestBytes + inputBytes : isSlowToFinish ? inputBytes : 0)
     }

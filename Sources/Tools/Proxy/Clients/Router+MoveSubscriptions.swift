@@ -85,8 +85,9 @@ extension Router {
 
     /// At every tick.
     func moveSubscriptions() {
-        for client in clients.values { if let move = client.subscriptionMove { advance(move, of: client) } }
-        guard now >= nextSubscriptionMoves, hasFileForClient, let first = map.liveShards.first,
+        for client in awake.clients { if let move = client.subscriptionMove { advance(move, of: client) } }
+        guard now >= nextSubscriptionMoves, memory.subscriptionBytes > 0, hasFileForClient,
+            let first = map.liveShards.first,
             let home = map.owner(of: first.slot)
         else { return }
         nextSubscriptionMoves = now.advanced(byMillis: Self.moveMillisMax)
@@ -114,6 +115,7 @@ extension Router {
             guard !sources.isEmpty, sources.values.allSatisfy({ $0.login === client.login }) else { continue }
             let target = backend(home, .v2, .subscriber, client.login, owner: client)
             guard target.requests.isEmpty else { continue }
+            wake(client)
             client.subscriptionMove = SubscriptionMove(of: sources, to: target, at: now)
             for subscription in sources.keys { tell(target, to: "subscribe", subscription, of: client) }
             room -= 1

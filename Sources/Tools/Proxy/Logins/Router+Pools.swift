@@ -62,7 +62,8 @@ extension Router {
             unused.sorted { $0.lastUse > $1.lastUse }.dropFirst(Self.unusedLoginsMax).forEach(forget)
         }
         let isShort = !hasFileForClient
-        for backend in backends.values where backend.requests.isEmpty && !backend.isClosed {
+        for backend in isShort ? Array(backends.values) : awake.backends
+        where backend.requests.isEmpty && !backend.isClosed {
             let (idle, login) = (now.nanoseconds(since: backend.lastProgress), backend.login)
             if let owner = backend.owner {
                 // A pending request may be about to use it.

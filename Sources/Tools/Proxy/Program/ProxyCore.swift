@@ -87,8 +87,11 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         if now >= router.now.advanced(byMillis: 4) { busyUntil = now.advanced(byMillis: 20) }
         // A thread that is this far behind has not seen its latest accepts yet, and would take their absence for calm.
         if now >= router.now.advanced(byMillis: 50) { behindUntil = now.advanced(byMillis: 50) }
+        let wasShedding = acceptPacing.isShedding
+        defer { if acceptPacing.isShedding != wasShedding { router.reportOverload(acceptPacing) } }
         guard !router.context.isStopping.load(ordering: .relaxed), !isPaused || now >= behindUntil,
-            let action = acceptPacing.choose(at: now, waiting: now < busyUntil ? router.clients.count : 0)
+            let action = acceptPacing.choose(
+                at: now, waiting: now < busyUntil ? router.awake.clients.count : 0)
         else { return }
         isPaused = action != .resume
         for index in listeners.indices {
@@ -98,7 +101,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
 
     /// The ring reports nothing of a socket that is not read, and no reset after the end of its input.
     private mutating func findHangUps() {
-        for client in router.clients.values where !client.discardsOutput {
+        for client in router.awake.clients where !client.discardsOutput && !client.isClosed {
             guard !client.isReceiving || client.leftAt != nil, let socket = client.socket,
                 case let descriptor = ring.descriptor(of: socket), SocketAddress.hasHungUp(descriptor)
             else { continue }
@@ -142,6 +145,7 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
         }
         let index = Int(event.socket.slot)
         guard index < connections.count, let connection = connections[index] else { return }
+        router.wake(connection)
         switch event.kind {
         case .received:
             pacing.noteReceived(from: event.socket)
@@ -159,8 +163,8 @@ struct ProxyCore<Ring: RingDriver & ~Copyable>: ~Copyable {
             connection.isConnected = true
             router.schedule(connection)
         case .peerClosed:
-            // One that sends and leaves at once has not timed out. A long turn counts as waiting.
-            if let oldest = (connection as? Client)?.pending.first,
+            // One that sends and leaves at once has not timed out, nor has one that blocks. A long turn counts as waiting.
+            if let oldest = (connection as? Client)?.pending.first, !oldest.state.mayBlock,
                 ring.now() >= oldest.state.started.advanced(byMillis: 10)
             {
                 acceptPacing.noteDeparture(at: router.now)
