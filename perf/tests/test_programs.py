@@ -41,6 +41,7 @@ SCRIPTS = [
     Row("perf/density --coronet {bin} --megabytes 1 --chart {tmp}/out.svg", VERDICT),
     Row("perf/headline --samples perf/charts/headline.json --out {tmp}", "Other programs used"),
     Row("perf/hitratio/curve {trace} --coronet {bin} --loads --policies allkeys-lru --requests 40000", VERDICT),
+    Row("perf/hitratio/memcached {trace} --coronet {bin} --megabytes 16 --requests 5000", "resident MiB"),
     Row("perf/hitratio/run scan --coronet {bin} --keys 2000 --requests 10000 --only keys --servers coronet", "keys held", "hitratio"),
     Row("perf/many-cores/count --program {swift} --operations get --cores 2", "zero-hop", builds="many-cores"),
     Row("perf/order --coronet {bin} --out {tmp}/functions.order", r"[1-9]\d* functions", needs_root=True),

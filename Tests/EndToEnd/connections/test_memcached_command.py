@@ -118,7 +118,7 @@ TUNED = {"maxmemory": str(128 * MB), "maxmemory-policy": "noeviction", "maxclien
      "--verbose --udp-port=0", TUNED),
     ("-m 32 -m 128m --conn=77 -vv", {"maxmemory": str(128 * MB), "maxclients": "77", "loglevel": "verbose"}),
     ("-vv --verbose", {"loglevel": "debug"}),
-    ("", {"maxmemory-policy": "allkeys-lru", "save": "", "appendonly": "no", "loglevel": "notice", "timeout": "0"}),
+    ("", {"maxmemory-policy": "allkeys-s3fifo", "save": "", "appendonly": "no", "loglevel": "notice", "timeout": "0"}),
 ], ids=["short", "bundled", "with spaces", "long", "repeated", "counted", "none"])
 def test_flags_become_directives(line, expected):
     with Command(*LOCAL, *shlex.split(line), *WITH_RESP) as cache:

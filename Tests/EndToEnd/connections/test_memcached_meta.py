@@ -10,8 +10,8 @@ from support.replication import advance_clocks, ask, assert_copies, follow
 
 # By protocol.txt. `md x F` is not there, but memcached implements it.
 FLAGS = {"mg": "bcCfhklOqstuvENRTLP", "ms": "bcCEFIkOqsTMNLP", "md": "bCEFIkOqTxLP", "ma": "bCENJDTMOqtcvkLP", "me": "bLP"}
-KEEP_ACCESS_TIMES = ["noeviction", "allkeys-lru", "volatile-lru", "allkeys-random", "volatile-random", "volatile-ttl"]
-OTHER_POLICIES = ["allkeys-lfu", "volatile-lfu", "allkeys-s3fifo", "allkeys-lrm", "volatile-lrm"]
+KEEP_ACCESS_TIMES = ["noeviction", "allkeys-lru", "volatile-lru", "allkeys-random", "volatile-random", "volatile-ttl", "allkeys-s3fifo"]
+OTHER_POLICIES = ["allkeys-lfu", "volatile-lfu", "allkeys-lrm", "volatile-lrm"]
 
 
 @pytest.fixture

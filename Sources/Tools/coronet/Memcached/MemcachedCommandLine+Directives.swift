@@ -105,7 +105,7 @@ extension MemcachedCommandLine {
             throw failure("I", "an item may take half of -m at most")
         }
         add("maxmemory", "\(megabytes)mb")
-        add("maxmemory-policy", values["M"] == nil ? "allkeys-lru" : "noeviction")
+        add("maxmemory-policy", values["M"] == nil ? "allkeys-s3fifo" : "noeviction")
         add("proto-max-bulk-len", "\(itemBytes)")
         add("maxclients", "\(try number("c", or: 1024, in: 1...Int(Int32.max)))")
         if let seconds = options["idle_timeout"] {
