@@ -131,7 +131,6 @@ groups:
           summary: "{{ $labels.instance }} evicts more than a tenth of its keys every minute"
           runbook: |
             The working set does not fit. Look for a bulk load, or for large values with `redis-cli --bigkeys` and your TLS and login options.
-            Check coronet_memory_clients_bytes: client buffers count toward maxmemory.
             Raise maxmemory or add a primary. allkeys-lfu resists scans better than allkeys-lru.
 
       - alert: CoronetMemoryHigh

@@ -147,6 +147,13 @@ final class History {
         guard let operation, let request else { return }
         // Only its effect could be judged, and it has none.
         guard operation.template.isChecked || operation.template.writes else { return }
+        if case .command = request.form, operation.ranAt != .max, !operation.template.writes,
+            CommandTable.profile(of: operation.template.command).route == .firstKey
+        {
+            // Its first reply has found no room.
+            (operation.ranAt, request.ranAt, operation.time) = (.max, .max, nil)
+            for key in keys { accesses[key].removeAll { $0.request === request } }
+        }
         if operation.ranAt == .max { turnOfLastStart = scheduler.turns }
         operation.ranAt = min(operation.ranAt, nextEvent())
         request.ranAt = min(request.ranAt, operation.ranAt)
