@@ -11,13 +11,12 @@ extension Call {
         }
     }
 
-    /// Whether the call may pin its values through `Shard.pins`: an MGET, a Memcached retrieval, or a GET in a transaction.
+    /// Whether the call may pin its values through `Shard.pins`: an MGET, a Memcached retrieval, or a GET that is not plain.
     @inlinable package var pinsValues: Bool {
         switch command {
-        case .mget, .mcread, .mcalter: flags.rawValue & CallFlags.mayBlock.rawValue == 0
+        case .get, .mget, .mcread, .mcalter: true
         // Without a data block it is an `mg` that may store a placeholder.
-        case .mcstore: arguments.count == 4 && flags.rawValue & CallFlags.mayBlock.rawValue == 0
-        case .get: flags.rawValue & CallFlags.holdsKeys.rawValue != 0
+        case .mcstore: arguments.count == 4
         default: false
         }
     }

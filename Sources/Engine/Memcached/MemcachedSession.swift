@@ -120,8 +120,8 @@ package struct MemcachedSession: ~Copyable {
                 answer(
                     mark, replies.extracting(end + 2..<bodyEnd), omitting: values[value].byteCount,
                     into: &text)
-                let trailer = speaksBinary ? 0 : bodyEnd - nextOffset
-                values[value].offset = text.count > count ? text.count - trailer : nil
+                let offset = speaksBinary ? text.count : count + nextOffset - (end + 2)
+                values[value].offset = text.count > count ? offset : nil
                 (start, value) = (bodyEnd + 2, value + 1)
                 nextOffset = values.dropFirst(value).first?.offset ?? .max
                 continue

@@ -137,7 +137,7 @@ extension Directive {
             "number of databases for SELECT"),
         .init(
             "maxmemory", .memory(0...UInt64.max), "0", .live, .honoured, .memory,
-            "memory limit for data, hash tables and client buffers; 0: no limit"),
+            "memory limit for data and hash tables; 0: no limit"),
         .init(
             "maxmemory-policy",
             .choice([

@@ -33,7 +33,7 @@ struct MemoryTransport: ~Copyable {
     /// The output since the last call. It stays in place until the next call or `trimOutput`.
     mutating func takeOutput() -> UnsafeRawBufferPointer {
         taken.removeAll()
-        swap(&taken, &output)
+        if !output.isEmpty { swap(&taken, &output) }
         return unsafe taken.unsafeBytes
     }
 

@@ -142,7 +142,7 @@ package enum NodeProgram {
     /// once seen freed in its heaps, one a thread, where nobody counts them.
     private static func giveBackLargeBuffers() {
         _ = mallopt(M_MMAP_THRESHOLD, Int32(ByteBuffer.mappedMin))
-        _ = mallopt(M_TRIM_THRESHOLD, 8 << 20)
+        _ = mallopt(M_TRIM_THRESHOLD, HeapTrimmer.freeEndBytesMax)
     }
 
     /// Handles signals until the node is to stop.

@@ -94,7 +94,7 @@ def test_stalled_uploads_are_closed_and_hold_up_nobody(start, cores):
         wait_for(lambda: int(node.info()["buffer_waiters"]) > 0)
         with node.connect() as client:
             assert client.pipeline([("SET", "small", 1), ("GET", "small")]) == [b"+OK\r\n", b"$1\r\n1\r\n"]
-            assert client.ask("SET", "large", bytes(MIB)) == "OK"
+            assert client.ask("SET", "large", bytes(MIB)) == b"OK"
         with pytest.raises(ConnectionClosed):
             stalled[0].read()
         node.wait_for_log("stalled in a large request or reply")
@@ -117,7 +117,7 @@ def test_waits_end_with_the_limit(start, cores):
     with ExitStack() as stack:
         writers = [stack.enter_context(node.connect()) for _ in range(40)]
         for client in writers:
-            assert client.ask("CLIENT", "NO-EVICT", "ON") == "OK"
+            assert client.ask("CLIENT", "NO-EVICT", "ON") == b"OK"
             client.send(request[:40_000])
         wait_for(lambda: int(node.info()["buffer_waiters"]) > 0)
         with node.connect() as client:

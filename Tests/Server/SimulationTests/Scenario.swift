@@ -112,7 +112,7 @@ struct Scenario: Sendable, CustomStringConvertible {
         case .computedKeys, .slowScripts: return self[.scripts]
         case .busyReplies: return self[.slowScripts]
         // These need memory that counts toward `maxmemory`, or a limit of their own.
-        case .scripts, .memoryLimit, .keyGroup, .compression, .tracking, .idleTracker, .snapshots:
+        case .scripts, .memoryLimit, .keyGroup, .compression, .snapshots:
             return !self[.largeReads]
         // Without its replies, nobody knows which requests were refused halfway.
         case .leavingClients, .silentRequests:

@@ -77,6 +77,8 @@ package enum Stampede {
             // Only the reader's side knows whether it has waited. If so, it keeps its miss.
             if shard.observation.leases.hasStrayValue(name, at: now), shard.kind(of: id) == .string {
                 MissReport.writeHeader(token: nil, waitMillis: 0, to: &reply)
+                // A report is read, so it has to be whole.
+                shard.pins = nil
             }
             return false
         }

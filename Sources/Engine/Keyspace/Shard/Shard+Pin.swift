@@ -50,10 +50,13 @@ extension Shard {
     package var orphanedPinnedBytes: Int { arena.orphanBytes }
 
     /// Whether a value should be pinned rather than copied behind so many bytes of replies.
-    @inline(__always)
+    @inlinable @inline(__always)
     package func prefersPin(for byteCount: Int, behind replyBytes: Int) -> Bool {
-        byteCount >= ValuePin.byteCountMin
-            && (byteCount >= ValuePin.byteCountWorth || replyBytes &+ byteCount > copiedBytesMax)
+        byteCount >= ValuePin.byteCountMin && !mayCopy(byteCount, behind: replyBytes)
+    }
+
+    @usableFromInline func mayCopy(_ byteCount: Int, behind replyBytes: Int) -> Bool {
+        byteCount < ValuePin.byteCountWorth && replyBytes &+ byteCount <= copiedBytesMax
     }
 
     @inline(__always)

@@ -35,7 +35,7 @@ package struct CompactionPlan: Sendable, Equatable {
     }
 
     /// Waste below which not even a full node is compacted.
-    private static var pressedPercentMin: Int { Bound.fixed(3, .scale) }
+    private static var pressedPercentMin: Int { Bound.fixed(2, .scale) }
 
     /// The percent of a core's time to spend; 0: nothing to do. By the waste between the thresholds; and whatever
     /// `activedefrag` says, all of it where the pages take more than `maxmemory`.

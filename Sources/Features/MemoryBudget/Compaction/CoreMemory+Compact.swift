@@ -91,7 +91,8 @@ extension CoreMemory {
         compaction.committedBytesOfOthers = whole.others.committed
         let left = max(0, limit - committedBytesOfAll(with: shard)) / coreCount
         // Only a part of it, because clients' buffers have a claim to the same room and cannot use these pages.
-        shard.limitSpare(to: Thresholds(limit, cores: coreCount).spare, ahead: left / 4)
+        let spare = Thresholds(limit, cores: coreCount).spare
+        shard.limitSpare(to: left > 0 ? spare : spare / 4, ahead: left / 4)
         // A turn of large writes can free far more than a usual slice gives back.
         let resident = committedBytesOfAll(with: shard) + clientBytes * coreCount
         if resident > Thresholds(limit).residentMax { shard.giveBackSpare() }

@@ -1,4 +1,6 @@
 import CShims
+import Glibc
+import Synchronization
 
 /// Has the C library return free heap memory to the kernel. Lives on the main thread.
 ///
@@ -25,7 +27,25 @@ package struct HeapTrimmer {
         let free = Int(mallinfo2().fordblks)
         // A look locks each heap while it walks the free blocks, so it gets a thousandth of the time at most.
         nextLookNanos = began + min(max(Self.intervalNanos, (clock() - began) * 1000), 5 * Self.intervalNanos)
-        if isDue(freeBytes: free, residentBytes: ProcessReport.residentBytes) { _ = malloc_trim(0) }
+        if isDue(freeBytes: free, residentBytes: ProcessReport.residentBytes) {
+            _ = malloc_trim(0)
+            Self.trims.add(1, ordering: .relaxed)
+        }
+    }
+
+    /// How often the heaps have been trimmed. Each core then calls `trimEndOfOwnHeap`.
+    package static let trims = Atomic<Int>(0)
+    /// So much may be free at the end of a heap before the C library returns it.
+    package static var freeEndBytesMax: Int32 { 8 << 20 }
+
+    /// Returns the free end of this thread's heap, which `malloc_trim` leaves alone. The library does that when a large block is freed.
+    package static func trimEndOfOwnHeap() {
+        _ = mallopt(M_TRIM_THRESHOLD, 0)
+        // Unsafe: the block is only freed. Asking for its size keeps the compiler from leaving both calls out.
+        let block = unsafe malloc(128 << 10)
+        _ = unsafe malloc_usable_size(block)
+        unsafe free(block)
+        _ = mallopt(M_TRIM_THRESHOLD, freeEndBytesMax)
     }
 
     /// Whether to trim now: memory has become free, and was so at the last look too.

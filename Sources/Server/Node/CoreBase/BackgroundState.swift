@@ -21,6 +21,8 @@ package struct BackgroundState {
     var usedBytesAtLook = 0
     /// If the shard has shrunk by this much since then, the core wakes for another look.
     static var freedBytesWorthWaking: Int { Bound.varied(256 << 10, atLeast: 256) }
+    /// `HeapTrimmer.trims` at the last tick.
+    var heapTrims = 0
     package var clock = TurnClock()
 
     init() {}

@@ -91,7 +91,11 @@ package struct CoreTuning: Sendable {
     }
     private static var blockedInputMax: Int { Bound.varied(1 << 20, atLeast: 64) }
     /// Bytes of buffers that a core keeps for reuse.
-    var pooledBytesMax: Int { maxMemory > 0 ? min(BufferPool.bytesMax, maxMemory >> 6) : BufferPool.bytesMax }
+    var pooledBytesMax: Int { min(BufferPool.bytesMax, Self.pooledBytesMax(under: maxMemory)) }
+
+    static func pooledBytesMax(under limit: Int) -> Int {
+        limit > 0 ? max(limit >> 8, min(limit >> 6, 1 << 20)) : .max
+    }
 }
 
 extension CoreTuning {

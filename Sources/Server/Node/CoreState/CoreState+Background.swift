@@ -1,5 +1,6 @@
 import Buffers
 import Reactor
+import Service
 
 extension CoreState {
     /// A bounded slice of what nobody asked for: expired keys, and once a second the bookkeeping.
@@ -48,6 +49,11 @@ extension CoreState {
         clients.requestBuffers.trim()
         clients.trimConnections()
         own.shard.giveBackUnused()
+        if case let trims = HeapTrimmer.trims.load(ordering: .relaxed),
+            exchange(&base.background.heapTrims, with: trims) != trims
+        {
+            HeapTrimmer.trimEndOfOwnHeap()
+        }
         if scripting.suspended == nil { scripting.code.freeFlushed() }
         countClientBytes()
     }

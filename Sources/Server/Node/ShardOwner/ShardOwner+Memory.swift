@@ -61,7 +61,7 @@ extension ShardOwner {
         memory.limitSpareMemory(of: &shard)
         memory.followRefusals(of: &shard, at: base.instant)
         let limit = mode.configuredMaxMemory
-        base.outbox.pooledBytesMax = limit > 0 ? Thresholds(limit, cores: base.coreCount).spare : .max
+        base.outbox.pooledBytesMax = CoreTuning.pooledBytesMax(under: limit)
         if memory.isCompactionDue(at: base.instant) { base.active.insert(.memory) }
     }
 

@@ -8,6 +8,7 @@ import KeyGroups
 import Logging
 import Node
 import Reactor
+import Service
 
 extension CoreState {
     private mutating func performAdminActions() {
@@ -114,6 +115,7 @@ extension CoreState {
         askAllCores(for: index) {
             $0.own.shard.purge()
             $0.purgeSnapshotMemory()
+            HeapTrimmer.trimEndOfOwnHeap()
         } finish: { _, _, reply in
             // Also returns what the buffers of long replies have left in the C library's heaps.
             _ = malloc_trim(0)

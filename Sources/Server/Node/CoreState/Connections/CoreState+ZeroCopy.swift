@@ -21,16 +21,20 @@ extension CoreState {
         } else {
             Executor.execute(call, on: &own.shard, reply: &clients.connections[index].reply)
         }
-        return attachPins(to: index, since: start)
+        return attachPins(
+            to: index, since: start,
+            isSingleRead: !call.flags.contains(.holdsKeys) && call.command.readsOneValue(call.arguments))
     }
 
     /// The reply since `start` has the frames of the values in `shard.pins`. Returns the bytes not copied.
-    @discardableResult @inline(never)
-    mutating func attachPins(to index: ConnectionIndex, since start: Int) -> Int {
+    @discardableResult @inline(__always)
+    mutating func attachPins(
+        to index: ConnectionIndex, since start: Int, isSingleRead: @autoclosure () -> Bool
+    ) -> Int {
         guard let pins = own.shard.pins.take(), !pins.isEmpty else { return 0 }
         return attach(
             pins.map { PinnedValue($0, from: own.lender ?? base.id, since: start) }, to: index, since: start,
-            isPlainGet: false)
+            isSingleRead: isSingleRead())
     }
 
     /// The reply since `start` ends with the frame of a value that this shard has pinned. Returns the bytes not copied.
@@ -38,13 +42,13 @@ extension CoreState {
         let placed = PlacedPin(pin, frameEnd: clients.connections[index].reply.buffer.count)
         return attach(
             [PinnedValue(placed, from: own.lender ?? base.id, since: start)], to: index, since: start,
-            isPlainGet: true)
+            isSingleRead: true)
     }
 
     /// The reply since `start` has the frames of values that this shard has pinned. Returns the bytes not copied.
     @discardableResult
     mutating func attach(
-        _ pinned: [PinnedValue], to index: ConnectionIndex, since start: Int, isPlainGet: Bool
+        _ pinned: [PinnedValue], to index: ConnectionIndex, since start: Int, isSingleRead: Bool
     )
         -> Int
     {
@@ -55,7 +59,7 @@ extension CoreState {
         }
         let isNext = clients.connections[index].order.isEmpty
         if !clients.connections[index].reply.isOverLimit {
-            if mayAttach(to: index, isSimple: isPlainGet && isNext) {
+            if mayAttach(to: index, isSimple: isSingleRead && isNext) {
                 if isNext {
                     clients.connections[index].pins.add(pinned, at: start)
                 } else {
@@ -75,14 +79,14 @@ extension CoreState {
 
     /// Delivers a reply that has the frames of pinned values.
     @inline(never) mutating func fulfil(
-        _ socket: SocketID, ticket: UInt32, with frames: RawSpan, pinned: [PinnedValue], isPlainGet: Bool
+        _ socket: SocketID, ticket: UInt32, with frames: RawSpan, pinned: [PinnedValue], isSingleRead: Bool
     ) {
         let index = socket.index
         guard clients.isCurrent(socket), clients.connections[index].order.isWanted(ticket) else {
             fulfil(socket, ticket: ticket, with: RawSpan())
             return own.endPins(of: pinned, &base)
         }
-        guard mayAttach(to: index, isSimple: isPlainGet && clients.connections[index].order.isNext(ticket))
+        guard mayAttach(to: index, isSimple: isSingleRead && clients.connections[index].order.isNext(ticket))
         else {
             var whole = ByteBuffer()
             pinned.fill(frames, into: &whole)
@@ -98,13 +102,13 @@ extension CoreState {
     }
 
     /// False if values have to be copied: the reply may yet be read, moved, replaced or dropped, or is sent in another way.
-    /// - Parameter isSimple: it is the reply to a GET, and no other comes before it. `stampede-prefix` may rewrite all others.
+    /// - Parameter isSimple: it is the reply to a read of one key, and no other comes before it. `stampede-prefix` may rewrite all others.
     private func mayAttach(to index: ConnectionIndex, isSimple: Bool) -> Bool {
         let flags = clients.connections[index].flags
         // Outside EXEC, CLIENT REPLY concerns only later commands: both callers have seen that this reply is wanted.
         let copies =
             flags.contains(anyOf: [
-                .scriptClient, .replicationLink, .tracking, .hasWaitingReads, .awaitsReplicas, .dropsOutput,
+                .scriptClient, .replicationLink, .hasWaitingReads, .awaitsReplicas, .dropsOutput,
                 .closing,
             ]) || flags.contains(.executing) && flags.contains(anyOf: .silenced)
         return !copies && clients.connections[index].wait != .firstAttempt
@@ -123,5 +127,12 @@ extension CoreState {
 
     @inline(never) mutating func endPins(_ index: ConnectionIndex, isClosed: Bool) {
         own.endPins(of: clients.connections[index].pins.endSend(isClosed: isClosed), &base)
+    }
+}
+
+extension CommandID {
+    /// Of a request that has pinned a value: whether that is all of its reply.
+    func readsOneValue(_ arguments: Arguments) -> Bool {
+        self == .mcread ? Stampede.isSingleRead(self, arguments) : self != .mget && self != .exec
     }
 }

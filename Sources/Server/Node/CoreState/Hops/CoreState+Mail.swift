@@ -1,4 +1,5 @@
 import Bounds
+import Commands
 import Hooks
 import Keyspace
 import Reactor
@@ -205,9 +206,10 @@ extension CoreState {
         case .connection(let socket, let ticket):
             if own.feedsAOF { noteIfWrite(request, of: socket) }
             if body.hasPins, let pinned = body.pins(at: index) {
-                let isPlainGet = ![.mget, .mcread, .exec].contains(request.command)
+                let isSingleRead = request.command.readsOneValue(body.arguments(of: request))
                 fulfil(
-                    socket, ticket: ticket, with: body.reply(index), pinned: pinned, isPlainGet: isPlainGet)
+                    socket, ticket: ticket, with: body.reply(index), pinned: pinned,
+                    isSingleRead: isSingleRead)
             } else if !request.flags.contains(.mayBlock) {
                 fulfil(socket, ticket: ticket, with: body.reply(index))
             } else if !takeMissReport(index, of: body, for: socket, ticket: ticket) {

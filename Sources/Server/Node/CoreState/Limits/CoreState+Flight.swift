@@ -17,6 +17,9 @@ extension CoreState {
     /// Without room, so many bytes of a buffer of replies are still copies.
     private static var copiedBytesMin: Int { Bound.varied(16 << 10, atLeast: 1) }
 
+    /// With room, so many. They are copied up to three times on their way.
+    private static var copiedBytesMax: Int { Bound.varied(2 << 20, atLeast: 1) }
+
     mutating func resizeFlightBudget() {
         clients.flightLooks.nextResize = base.instant.advanced(byMillis: Self.lookMillis)
         clients.flight.setLimit(
@@ -48,7 +51,8 @@ extension CoreState {
     mutating func lookAtRoom() {
         let room = clients.flight.room
         clients.flightLooks.isShort = room == 0
-        own.shard.copiedBytesMax = max(Self.copiedBytesMin, room / 2)
+        own.shard.copiedBytesMax =
+            clients.flight.isOn ? max(Self.copiedBytesMin, min(room / 4, Self.copiedBytesMax)) : .max
     }
 
     private mutating func closeStalledClients() {

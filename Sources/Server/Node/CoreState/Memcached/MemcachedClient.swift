@@ -148,9 +148,14 @@ extension CoreState {
                 reply: &clients.connections[index].reply)
         else { return false }
         _ = base.statistics.noteCall(StatIndex(.mcread), tracksLatency: base.tuning.tracksLatency)
-        if own.shard.pins != nil { attachPins(to: index, since: start) }
+        if own.shard.pins != nil { attachLaterKey(to: index, since: start) }
         if clients.connections[index].mayHaveLargeOutput { endReply(index, since: start) }
         return true
+    }
+
+    @inline(never)
+    private mutating func attachLaterKey(to index: ConnectionIndex, since start: Int) {
+        attachPins(to: index, since: start, isSingleRead: false)
     }
 
     #if compiler(>=6.3)

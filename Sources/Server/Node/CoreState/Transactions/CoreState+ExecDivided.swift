@@ -124,7 +124,8 @@ extension CoreState {
             let headerBytes = clients.connections[index].reply.buffer.count - start
             batch.body.writeReplies(to: &clients.connections[index].reply)
             if batch.body.hasPins {
-                attach(batch.body.pinnedValues(from: headerBytes), to: index, since: start, isPlainGet: false)
+                attach(
+                    batch.body.pinnedValues(from: headerBytes), to: index, since: start, isSingleRead: false)
             }
         }
         base.outbox.recycle(batch)

@@ -213,7 +213,7 @@ extension CoreState {
         if pinned.isEmpty {
             fulfil(client, ticket: ticket, with: reply.buffer.bytes)
         } else {
-            fulfil(client, ticket: ticket, with: reply.buffer.bytes, pinned: pinned, isPlainGet: false)
+            fulfil(client, ticket: ticket, with: reply.buffer.bytes, pinned: pinned, isSingleRead: false)
         }
         ordering.giveBack(&reply)
     }

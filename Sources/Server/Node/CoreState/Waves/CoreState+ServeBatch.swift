@@ -165,7 +165,7 @@ extension CoreState {
         let arguments = requests.arguments(of: request)
         let call = request.call(arguments, at: base.clock.time, base.tuning, random: base.statistics.chance)
         if !isPlain { own.attribute(request, call, of: origin) }
-        if mayPin, call.pinsValues, request.asker.takesPins { own.shard.pins = [] }
+        if mayPin, !call.isPlainGet, call.pinsValues, request.asker.takesPins { own.shard.pins = [] }
         let answersByKey = isShare && call.command == .mget
         if !isPlain, request.flags.contains(.checksKeys),
             let error = redirection(of: call, usesOtherPort: request.usesOtherPort)
