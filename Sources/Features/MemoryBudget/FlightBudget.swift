@@ -7,13 +7,21 @@ import Synchronization
 package final class NodeFlight: Sendable {
     private let paddingBefore = SIMD8<UInt64>()
     fileprivate let heldBytes = Atomic<Int>(0)
+    /// Two parts of that: copies in replies, and pinned values that have lost their keys.
+    fileprivate let replyBytes = Atomic<Int>(0)
+    fileprivate let orphanBytes = Atomic<Int>(0)
     fileprivate let waiterCount = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
 
     package init() {}
 
     /// Counts replies while they travel between cores; negative when they have arrived.
-    package func add(_ bytes: Int) { heldBytes.add(bytes, ordering: .relaxed) }
+    package func addReplies(_ bytes: Int) { add(bytes, replies: bytes) }
+
+    fileprivate func add(_ bytes: Int, replies: Int = 0) {
+        if bytes != 0 { heldBytes.add(bytes, ordering: .relaxed) }
+        if replies != 0 { replyBytes.add(replies, ordering: .relaxed) }
+    }
 
     package var bytes: Int { heldBytes.load(ordering: .relaxed) }
 }
@@ -30,6 +38,7 @@ package final class NodeFlight: Sendable {
 package struct FlightBudget {
     private struct Holding {
         var bytes = 0
+        var replyBytes = 0
         /// What it has been granted, and may not have used yet.
         var reserved = 0
 
@@ -73,6 +82,17 @@ package struct FlightBudget {
         return hasWaiters ? 0 : max(0, limit - node.bytes)
     }
 
+    /// Bytes of values that may still be copied into replies. A pin costs a little time, and leaves the budget to those who need it.
+    package var roomForCopies: Int {
+        limit.map { max(0, $0 / 4 - node.replyBytes.load(ordering: .relaxed)) } ?? .max
+    }
+
+    /// Values change while they are sent, so a pin is not free either.
+    package var hasManyOrphans: Bool { node.orphanBytes.load(ordering: .relaxed) > (limit ?? .max) / 2 }
+
+    /// What cannot wait has taken far more than the budget.
+    package var isOverrun: Bool { node.bytes / 2 > limit ?? .max }
+
     /// - Parameter memoryLimit: `maxmemory`; 0 for none.
     package mutating func setLimit(memoryLimit: Int, usedBytes: Int, coreCount: Int) {
         guard memoryLimit > 0 else { return limit = nil }
@@ -84,27 +104,33 @@ package struct FlightBudget {
 
     /// Notes what a connection has in flight now.
     /// - Parameter keepsGrant: what it has been granted is still to be used.
-    package mutating func count(_ bytes: Int, of index: ConnectionIndex, keepsGrant: Bool) {
-        change(index) { $0 = Holding(bytes: bytes, reserved: keepsGrant ? $0.reserved : 0) }
+    package mutating func count(_ bytes: Int, replies: Int, of index: ConnectionIndex, keepsGrant: Bool) {
+        change(index) {
+            $0 = Holding(bytes: bytes, replyBytes: replies, reserved: keepsGrant ? $0.reserved : 0)
+        }
     }
 
     /// The connection is within its allowance again, or has closed.
     package mutating func release(_ index: ConnectionIndex) {
-        if let holding = holdings.removeValue(forKey: index) { node.add(-holding.total) }
+        if let holding = holdings.removeValue(forKey: index) {
+            node.add(-holding.total, replies: -holding.replyBytes)
+        }
         if pass?.index == index { pass = nil }
     }
 
     /// Notes the bytes of this core's pinned values that have lost their keys.
     package mutating func countOrphans(_ bytes: Int) {
-        if bytes != orphanBytes { node.add(bytes - exchange(&orphanBytes, with: bytes)) }
+        guard case let growth = bytes - exchange(&orphanBytes, with: bytes), growth != 0 else { return }
+        node.add(growth)
+        node.orphanBytes.add(growth, ordering: .relaxed)
     }
 
     private mutating func change(_ index: ConnectionIndex, _ body: (inout Holding) -> Void) {
         var holding = holdings[index] ?? Holding()
-        let before = holding.total
+        let before = holding
         body(&holding)
         holdings[index] = holding
-        if holding.total != before { node.add(holding.total - before) }
+        node.add(holding.total - before.total, replies: holding.replyBytes - before.replyBytes)
     }
 
     // MARK: Waiting

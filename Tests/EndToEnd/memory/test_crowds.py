@@ -6,9 +6,9 @@ from contextlib import ExitStack
 import pytest
 
 from support import crowds, settings, tls
-from support.memcached import with_port
+from support.memcached import say, store, with_port
 from support.ports import free_port
-from support.resp import ConnectionClosed, encode
+from support.resp import Connection, ConnectionClosed, encode
 from support.waiting import wait_for
 
 MIB = 1 << 20
@@ -126,3 +126,42 @@ def test_waits_end_with_the_limit(start, cores):
         for client in writers:
             client.send(request[40_000:])
             assert client.read() == b"+OK\r\n"
+
+
+def test_a_read_that_has_waited_still_wins_the_right_to_refresh(start, cores):
+    node = with_port(start, {"maxmemory": LIMIT}, cores=cores)
+    assert say(node, *store("page", 100_000), "md page I") == ["STORED", "HD"]
+    with ExitStack() as stack:
+        writer = stack.enter_context(node.connect())
+        for count in (1, 2, 3):
+            writer.ask("SET", "large", bytes(20 * MIB))
+            stack.enter_context(node.connect()).send(encode("GET", "large"))
+            wait_for(lambda lent=count * 20 * MIB: int(node.info()["shard_bytes_lent"]) >= lent)
+        writer.ask("DEL", "large")
+        wait_for(lambda: int(node.info()["mem_not_counted_for_evict"]) >= 60 * MIB)
+        with Connection(node.memcached) as reader:
+            reader.send(b"mg page v h\r\n")
+            assert set(reader.read_until(b"x\r\n").split(b"\r\n")[0].split()) == {b"VA", b"100000", b"h0", b"W", b"X"}
+
+
+def test_strings_are_read_while_uploads_wait(start, cores):
+    node = filled(start, cores)
+    with ExitStack() as stack:
+        reader = stack.enter_context(node.connect())
+        reader.ask("SET", "page", bytes(MIB))
+        for _ in range(40):
+            uploader = stack.enter_context(node.connect())
+            uploader.ask("CLIENT", "NO-EVICT", "ON")
+            uploader.send(encode("SET", "upload", bytes(2 * MIB))[:40_000])
+        wait_for(lambda: int(node.info()["mem_not_counted_for_evict"]) >= 40 * 40_000)
+        waits = node.info()["buffer_waits"]
+        assert all(reader.ask("GET", "page") == bytes(MIB) for _ in range(10))
+        assert node.info()["buffer_waits"] == waits != "0"
+
+
+def test_a_transaction_that_is_larger_than_the_node_is_refused(start, cores):
+    node = start({"maxmemory": "8mb"}, cores=cores)
+    with node.connect() as client:
+        replies = client.pipeline([("MULTI",), *[("SET", number, "x" * 60_000) for number in range(200)], ("EXEC",)])
+        assert replies[-2].startswith(b"-OOM") and replies[-1].startswith(b"-EXECABORT")
+        assert client.ask("DBSIZE") == 0

@@ -335,8 +335,7 @@ def test_what_was_just_stored_is_there(start, cores, policy):
         assert int(server.info("stats")["evicted_keys"]) > 1_300
 
 
-def test_what_clients_hold_counts(start):
-    """Replies that nobody reads count toward the limit, as in Redis: keys make room for them."""
+def test_a_reply_that_nobody_reads_costs_no_keys(start):
     server = start({"client-output-buffer-limit": ["normal", "0", "0", "0"]})
     with server.connect(timeout=30) as connection:
         # Without a TTL, the large key cannot be evicted in place of thousands of small ones.
@@ -348,8 +347,9 @@ def test_what_clients_hold_counts(start):
         with server.connect(timeout=30) as lazy:
             # GET would send the value from where it is stored.
             lazy.send(encode("GETRANGE", "large", 0, -1))
-            wait_for(lambda: connection.ask("DBSIZE") < 20_000, "no keys make room for the reply")
+            wait_for(lambda: int(server.info("memory")["mem_not_counted_for_evict"]) > 10 * MIB, "the reply is not shown")
             assert not _write(connection, range(50_000, 50_200))
+            assert connection.ask("DBSIZE") == 24_201
 
 
 @pytest.mark.long

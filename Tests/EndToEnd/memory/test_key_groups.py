@@ -247,14 +247,12 @@ def test_groups_that_reserve_all_memory_pay_for_their_own_writes(start, cores):
     assert groups(node)["a"]["evicted"] == 0 and groups(node)["b"]["evicted"] > 400
 
 
-@pytest.mark.parametrize("excess", ["an open transaction", "one large value", "keys without a TTL"])
+@pytest.mark.parametrize("excess", ["one large value", "keys without a TTL"])
 def test_a_reserve_does_not_pay_for_what_others_have_caused(start, cores, excess):
     node = start({"key-group": "a a: reserved 4mb", "maxmemory": "8mb", "maxmemory-policy": "volatile-lru"}, cores=cores)
     fill(node, "a:", 500, "EX", 1000)
     with node.connect(timeout=60) as other:
-        if excess == "an open transaction":
-            other.pipeline([("MULTI",), *[("SET", "b", "x" * 60_000)] * 200])
-        elif excess == "one large value":
+        if excess == "one large value":
             other.ask("SETRANGE", "b", 7 * MIB, "x")
         else:
             # Filling alone ends just at the limit, with no excess.

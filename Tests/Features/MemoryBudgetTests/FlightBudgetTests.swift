@@ -45,6 +45,20 @@ import Testing
         #expect(budget.nextToGo(at: at(502))?.offset == 4)
     }
 
+    @Test func onlyCopiesMakeValuesPinnedAndOnlyOrphansMakePinsDear() {
+        var budget = core()
+        budget.count(20 * mebibyte, replies: 0, of: ConnectionIndex(0), keepsGrant: false)
+        #expect(
+            budget.room == 0 && budget.isOverrun && budget.roomForCopies == 2 * mebibyte
+                && !budget.hasManyOrphans)
+        budget.count(3 * mebibyte, replies: 3 * mebibyte, of: ConnectionIndex(0), keepsGrant: false)
+        budget.countOrphans(5 * mebibyte)
+        #expect(budget.room == 0 && !budget.isOverrun && budget.roomForCopies == 0 && budget.hasManyOrphans)
+        budget.release(ConnectionIndex(0))
+        budget.countOrphans(0)
+        #expect(budget.room == 8 * mebibyte && budget.roomForCopies == 2 * mebibyte && !budget.hasManyOrphans)
+    }
+
     /// Connections of two cores ask, finish and leave at random.
     @Test(arguments: 1...UInt64(20)) func nobodyWaitsForEverAndTheBoundHolds(seed: UInt64) {
         var (random, cores) = (SimulatedRandom(seed: seed), [core(), core()])

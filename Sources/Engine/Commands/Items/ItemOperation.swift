@@ -71,6 +71,15 @@ struct ItemOperation {
             shard.itemCounts.gets.note(hit: false)
             return operation.write(.notFound, call, &shard, reply: &reply)
         }
+        // A read whose reply has no room runs again, so it must not have taken the item's lease, or marked it as fetched.
+        if reply.limit != .max, call.command == .mcread, operation.request.has("v"),
+            let id = shard.find(call.key, call.hash, in: call.database, at: call.now, .peek),
+            shard.kind(of: id) == .string,
+            reply.buffer.count + shard.valueLength(of: id) + call.arguments.bytes.byteCount + 256
+                > reply.limit
+        {
+            return reply.exceedLimit()
+        }
         let changes = shard.changes
         do throws(CommandError) {
             if operation.isRefused, operation.request.removesOnFailure { throw CommandError.outOfMemory }

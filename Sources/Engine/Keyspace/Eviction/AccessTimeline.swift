@@ -32,7 +32,8 @@ extension Shard {
     package mutating func markTime(_ now: UnixMillis) {
         let (second, last) = (now.rawValue / 1000, eviction.timeline.last)
         guard second != last?.second else { return }
-        if eviction.history.ticks == last?.tick { eviction.history.tick() }
+        // A tick that has begun since the last mark must not span more than two seconds.
+        if eviction.history.ticks == last?.tick || second - 1 != last?.second { eviction.history.tick() }
         eviction.timeline.mark(eviction.history.ticks, at: second)
     }
 

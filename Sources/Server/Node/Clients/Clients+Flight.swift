@@ -8,6 +8,9 @@ import Reactor
 struct FlightLooks {
     /// It has no room.
     var isShort = false
+    /// It has none, and that is also for copies in replies, or for pinned values that have lost their keys.
+    var isShortForCopies = false
+    var isShortForPins = false
     /// Nothing follows the request at hand in its connection's input.
     var isAtLastRequest = false
     /// The size of the latest large reply, which is the guess for those that wait.
@@ -21,6 +24,7 @@ extension Clients {
     /// Brings the budget up to date with a connection's buffers.
     @inline(never)
     mutating func countFlight(_ index: ConnectionIndex) {
+        if connections[index].hasUsedRoom { useRoom(index) }
         let flags = connections[index].flags
         let isLarge =
             connections[index].inputBytes + connections[index].outputBytes >= FlightBudget.allowance
@@ -31,7 +35,9 @@ extension Clients {
             || flags.contains(.holdsBudget) && !connections[index].order.isEmpty
         if isLarge || keepsGrant {
             connections[index].holdBudget()
-            flight.count(connections[index].bufferBytes, of: index, keepsGrant: keepsGrant)
+            flight.count(
+                connections[index].bufferBytes, replies: connections[index].copiedOutputBytes, of: index,
+                keepsGrant: keepsGrant)
         } else if flags.contains(.holdsBudget) {
             connections[index].releaseBudget()
             flight.release(index)
@@ -65,7 +71,7 @@ extension Clients {
         noteSituation("a request waits for room to arrive in", if: connections[index].wait == nil)
     }
 
-    /// A buffered request of the connection has run.
+    /// The request or transaction that it has asked room for has run.
     @inline(never)
     mutating func useRoom(_ index: ConnectionIndex) {
         if connections[index].useRoom() { flight.cancelWait(of: index) }
@@ -83,10 +89,20 @@ extension Clients {
             .noEvict,
         ]
         return connections[index].flags.isDisjoint(with: excused)
-            && isSilent(index, forMillis: Self.stallMillis, base)
+            && !connections[index].waitsForNode
+            && base.now.rawValue - connections[index].lastActiveAt > stallMillis(of: index)
     }
 
-    private static var stallMillis: Int64 { Bound.fixed(2000, .promised) }
+    /// A socket reports nothing until its reader has taken a third of the kernel's buffer, which can be more than 1 MiB.
+    private func stallMillis(of index: ConnectionIndex) -> Int64 {
+        guard flight.hasWaiters else { return Bound.fixed(60_000, .promised) }
+        return Bound.fixed(connections[index].flags.contains(.sending) ? 30_000 : 2000, .promised)
+    }
+
+    /// A waiter would take a whole unused buffer from those that are received.
+    func mayTakeRequestBuffer(_ index: ConnectionIndex) -> Bool {
+        !flightLooks.isShort || connections[index].flags.contains(anyOf: [.hasRoom, .neverWaitsForRoom])
+    }
 }
 
 extension Connection.Flags {
@@ -101,13 +117,20 @@ extension Connection {
             + order.requestBytes
     }
 
-    /// Of its incomplete request: how long that is at least, and how much has come.
+    /// An EXEC need not pass through the query buffer.
+    fileprivate var hasUsedRoom: Bool {
+        flags.intersection([.hasRoom, .inTransaction]) == .hasRoom && queryBuffer.isEmpty && memcached == nil
+    }
+
+    /// Of its incomplete request, with the transaction that it belongs to: how long that is at least, and how much has come.
     fileprivate var upload: (known: Int, received: Int) {
         if let client = memcached {
             let received = client.session.pendingBytes
             return (max(received, client.session.arrivingLength), received)
         }
-        let received = queryBuffer.count
-        return (received > 0 ? received + parser.missingBytes(after: received) : 0, received)
+        let received = queryBuffer.count + (flags.contains(.inTransaction) ? transaction?.usedBytes ?? 0 : 0)
+        return (
+            received + (queryBuffer.isEmpty ? 0 : parser.missingBytes(after: queryBuffer.count)), received
+        )
     }
 }

@@ -81,24 +81,16 @@ extension Clients {
         bufferPool.takeBack(buffer, bytesMax: base.tuning.pooledBytesMax)
     }
 
-    /// Whether a client has been silent for longer than `timeout`. That does not hold for those who listen.
+    /// Whether a client has been silent for longer than `timeout`: not while it waits for us, nor while it reads a long reply at
+    /// any reasonable speed.
     func isIdle(_ index: ConnectionIndex, _ base: borrowing CoreBase) -> Bool {
-        connections[index].flags.isDisjoint(with: [.monitor, .subscribed])
-            && isSilent(index, forMillis: base.tuning.timeoutSeconds * 1000, base)
-    }
-
-    /// Whether a client has neither sent nor read for so long: not while it waits for us, nor while it reads a long reply at any
-    /// reasonable speed.
-    func isSilent(_ index: ConnectionIndex, forMillis millis: Int64, _ base: borrowing CoreBase) -> Bool {
-        guard
-            connections[index].flags.isDisjoint(with: [
-                .blocked, .replicationLink, .awaitsReplicas, .hasWaitingReads, .awaitsRoom,
-            ]),
-            connections[index].order.isEmpty
+        guard connections[index].flags.isDisjoint(with: [.monitor, .replicationLink, .subscribed]),
+            !connections[index].waitsForNode
         else { return false }
         let awaited = min(connections[index].sendingBytes, Self.sentPartBytes)
         let readingSeconds = Int64(awaited / Self.readerBytesPerSecondMin)
-        return base.now.rawValue - connections[index].lastActiveAt > millis + readingSeconds * 1000
+        let silence = base.now.rawValue - connections[index].lastActiveAt
+        return silence > (base.tuning.timeoutSeconds + readingSeconds) * 1000
     }
 
     /// Who reads more slowly has gone.

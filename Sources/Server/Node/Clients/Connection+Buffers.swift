@@ -27,6 +27,11 @@ extension Connection {
 
     package var dropsOutput: Bool { flags.contains(.dropsOutput) }
 
+    /// Its silence is not its own doing.
+    var waitsForNode: Bool {
+        flags.contains(anyOf: [.blocked, .awaitsReplicas, .hasWaitingReads, .awaitsRoom]) || !order.isEmpty
+    }
+
     /// Nothing more is executed for it.
     package var isLeaving: Bool { !flags.isDisjoint(with: [.closingAfterReply, .closing]) }
 
@@ -62,6 +67,8 @@ extension Connection {
         let copied = reply.buffer.count &+ inFlight.count &+ order.parkedBytes &- Int(takenKiB) &<< 10
         return pins.isEmpty ? copied : copied &+ pins.byteCount
     }
+    /// The memory that its replies take, without pinned values.
+    var copiedOutputBytes: Int { reply.buffer.count &+ inFlight.count &+ order.parkedBytes }
     /// Whether the output that is not in flight yet is worth a look.
     @inline(__always) var mayHaveLargeOutput: Bool {
         reply.buffer.count &+ order.parkedBytes >= OutputSize.worthChecking || !pins.isEmpty

@@ -235,7 +235,8 @@ extension Core where Ring: ~Copyable {
         let all = 0..<batch.requests.count
         let stop = state.run(all, of: batch, in: buffered.bytes)
         if stop ?? all.count > 0,
-            state.clients.connections[index].flags.contains(anyOf: [.hasRoom, .awaitsRoom])
+            state.clients.connections[index].flags.contains(anyOf: [.hasRoom, .awaitsRoom]),
+            !state.clients.connections[index].flags.contains(.inTransaction)
         {
             state.clients.useRoom(index)
         }

@@ -120,10 +120,12 @@ extension CoreState {
         let held =
             clients.connections[index].flags.contains(.hasWaitingReads) ? WaitingReads<Never>.heldBytesMax : 0
         let patience = Int(clients.connections[index].patience) << 10 + held
-        let most =
-            clients.flightLooks.isShort
-            ? min(FlightBudget.allowance, OutputSize.throttled) : OutputSize.throttled
-        if clients.connections[index].outputBytes >= most + patience { throttle(index) }
+        let most = clients.flightLooks.isShortForCopies && !isShared ? FlightBudget.allowance : .max
+        if clients.connections[index].outputBytes >= OutputSize.throttled + patience
+            || clients.connections[index].copiedOutputBytes - patience >= most
+        {
+            throttle(index)
+        }
     }
 
     private mutating func countLargeOutput(_ index: ConnectionIndex) {

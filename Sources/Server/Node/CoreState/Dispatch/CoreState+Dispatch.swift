@@ -17,7 +17,9 @@ extension CoreState {
         guard beginRun(of: connection) else { return first }
         let ahead = own.shard.lookahead
         var isPlain = self.isPlain && !clients.connections[connection].pipeline.credit.wantsLoan
-        if requests.count == 1, clients.flight.isOn, mayNeedTrial(batch.requests[first]) { isPlain = false }
+        if clients.flight.isOn, mayNeedTrial(batch.requests[first], isAlone: requests.count == 1) {
+            isPlain = false
+        }
         for index in requests {
             prefetch(behind: index, of: batch, ahead)
             let request = batch.requests[index]
@@ -67,7 +69,7 @@ extension CoreState {
     /// Whether nothing on this core refuses, delays, limits or watches requests. It is derived, so that no feature has to keep it
     /// up to date: once for a client's requests of a turn, and again after each one that `executePlain` has not taken.
     @inline(__always)
-    var isPlain: Bool { base.conditions.isEmpty && isUnhindered && !clients.flightLooks.isShort }
+    var isPlain: Bool { base.conditions.isEmpty && isUnhindered && !clients.flightLooks.isShortForPins }
 
     /// All of `isPlain` that concerns a primary's stream too.
     @inline(__always)

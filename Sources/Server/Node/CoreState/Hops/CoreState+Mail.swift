@@ -127,7 +127,9 @@ extension CoreState {
     /// Hands each reply of a batch that has come back to whoever asked for it.
     mutating func deliver(_ batch: HopBatch) {
         precondition(batch.origin == base.id, "a batch comes home")
-        if batch.flightBytes > 0 { base.node.memory.flight.add(-exchange(&batch.flightBytes, with: 0)) }
+        if batch.flightBytes > 0 {
+            base.node.memory.flight.addReplies(-exchange(&batch.flightBytes, with: 0))
+        }
         if batch.block != nil, holdReplies(of: batch) { return }
         // A SCAN or RANDOMKEY in a transaction goes on to the next shard, and must do so at the time of that transaction.
         let stopped = batch.timeOfHolders.map { base.clock.stop(at: $0) }

@@ -14,11 +14,8 @@ extension CoreState {
     /// How often the budget follows the node's free memory, a core looks whether others have freed some, and whether clients have stalled.
     private static var lookMillis: UInt64 { Bound.varied(1, atLeast: 1) }
     private static var stallCheckMillis: UInt64 { Bound.varied(100, atLeast: 1) }
-    /// Without room, so many bytes of a buffer of replies are still copies.
+    /// Without room for copies, so many bytes of a buffer of replies are still copies.
     private static var copiedBytesMin: Int { Bound.varied(16 << 10, atLeast: 1) }
-
-    /// With room, so many. They are copied up to three times on their way.
-    private static var copiedBytesMax: Int { Bound.varied(2 << 20, atLeast: 1) }
 
     mutating func resizeFlightBudget() {
         clients.flightLooks.nextResize = base.instant.advanced(byMillis: Self.lookMillis)
@@ -32,7 +29,7 @@ extension CoreState {
     mutating func followFlight() {
         if base.instant >= clients.flightLooks.nextResize { resizeFlightBudget() }
         clients.flight.countOrphans(clients.flight.isOn ? own.shard.orphanedPinnedBytes : 0)
-        if clients.flight.hasWaiters { closeStalledClients() }
+        if clients.flight.hasWaiters || clients.flight.isOverrun { closeStalledClients() }
         while let index = clients.flight.nextToGo(at: base.instant) {
             clients.connections[index].getRoom()
             clients.connections[index].lastActiveAt = base.now.rawValue
@@ -49,10 +46,11 @@ extension CoreState {
 
     /// Before replies are written, and when a connection's have become large.
     mutating func lookAtRoom() {
-        let room = clients.flight.room
-        clients.flightLooks.isShort = room == 0
-        own.shard.copiedBytesMax =
-            clients.flight.isOn ? max(Self.copiedBytesMin, min(room / 4, Self.copiedBytesMax)) : .max
+        let (isShort, forCopies) = (clients.flight.room == 0, clients.flight.roomForCopies)
+        clients.flightLooks.isShort = isShort
+        clients.flightLooks.isShortForCopies = isShort && forCopies == 0
+        clients.flightLooks.isShortForPins = isShort && clients.flight.hasManyOrphans
+        own.shard.copiedBytesMax = max(Self.copiedBytesMin, forCopies)
     }
 
     private mutating func closeStalledClients() {
@@ -70,13 +68,18 @@ extension CoreState {
 
     // MARK: Trials, on the connection's core
 
-    /// Whether a request that is alone in its connection's input is worth a trial although there is room. In one turn, a crowd can ask
-    /// another core for far more than that. Strings need none, because they can be pinned.
-    @inline(__always)
-    func mayNeedTrial(_ request: PendingRequest) -> Bool {
-        guard let command = request.command, !request.place.isLocal else { return false }
+    /// Whether a read is worth a trial. Strings are pinned instead, as long as that is free. With room, a trial is only for a request that is
+    /// alone in its connection's input: in one turn, a crowd can ask another core for far more than there is.
+    func mayNeedTrial(_ request: PendingRequest, isAlone: Bool) -> Bool {
+        guard let command = request.command else { return false }
+        let isLikely =
+            clients.flightLooks.isShort
+            ? isAlone || clients.connections[request.connection].flags.contains(.hadLargeReply)
+            : isAlone && !request.place.isLocal
+        guard isLikely else { return false }
         return command == .get || command == .mcread
-            ? own.compression.isInUse : base.commands.profile(of: command).flags.contains(.readonly)
+            ? clients.flightLooks.isShortForPins
+            : base.commands.profile(of: command).flags.contains(.readonly)
     }
 
     /// Routes an admitted request as a trial. Nil if it needs none.
@@ -84,11 +87,11 @@ extension CoreState {
     mutating func routeOnTrial(_ request: PendingRequest, _ call: borrowing Call, _ profile: CommandProfile)
         -> Progress?
     {
-        let (index, isShort) = (request.connection, clients.flightLooks.isShort)
+        let index = request.connection
         let flags = clients.connections[index].flags
         let isAlone = clients.flightLooks.isAtLastRequest && clients.connections[index].order.isEmpty
-        guard isShort ? isAlone || flags.contains(.hadLargeReply) : isAlone && mayNeedTrial(request),
-            profile.flags.contains(.readonly), case .firstKey = profile.route, profile.keys.first == 1,
+        guard mayNeedTrial(request, isAlone: isAlone), case .firstKey = profile.route,
+            profile.keys.first == 1,
             flags.isDisjoint(with: .withoutTrials), !lending.isHolding, !base.isStopping,
             !base.node.renames.hidden.contains(call.command)
         else { return nil }

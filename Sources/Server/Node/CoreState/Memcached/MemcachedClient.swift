@@ -178,7 +178,7 @@ extension CoreState {
         guard !clients.connections[index].isLeaving, let client = clients.connections[index].memcached else {
             return
         }
-        var commands = bufferForCommands(of: client, receiving: bytes.byteCount)
+        var commands = bufferForCommands(of: client, index, receiving: bytes.byteCount)
         client.session.namesLaterKeys = caching.stampedePrefixes.isOn
         let login = MemcachedSession.Login(
             isDone: clients.connections[index].flags.contains(.authenticated),
@@ -203,9 +203,13 @@ extension CoreState {
     }
 
     /// A large request gets two of `requestBuffers`: one to arrive in, and with its last bytes one for its command.
-    private mutating func bufferForCommands(of client: MemcachedClient, receiving count: Int) -> ByteBuffer {
+    private mutating func bufferForCommands(
+        of client: MemcachedClient, _ index: ConnectionIndex, receiving count: Int
+    ) -> ByteBuffer {
         let length = client.session.arrivingLength
-        guard RequestBuffers.sizes.contains(length) else { return clients.bufferPool.lend() ?? ByteBuffer() }
+        guard RequestBuffers.sizes.contains(length), clients.mayTakeRequestBuffer(index) else {
+            return clients.bufferPool.lend() ?? ByteBuffer()
+        }
         client.session.preparePending { clients.requestBuffers.prepare(&$0, for: count, of: $1) }
         var commands = ByteBuffer()
         if case let all = client.session.pendingBytes + count, all >= length {

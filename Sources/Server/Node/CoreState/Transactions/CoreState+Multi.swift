@@ -1,6 +1,8 @@
 import Buffers
 import Commands
 import Hooks
+import Keyspace
+import MemoryBudget
 import Service
 import Wire
 
@@ -114,6 +116,9 @@ extension CoreState {
         if [.discard, .exec, .quit, .reset].contains(command) { return nil }
         if cluster.isOn, let progress = checkSlot(index, command, profile, arguments) { return progress }
         if let progress = admit(index, command, profile, arguments, isQueued: true) { return progress }
+        if base.tuning.maxMemory > 0, couldNeverFit(index, command, profile, arguments) {
+            return report(.lacksMemory(MemoryRefusal(by: .all, isHopeless: true)), to: index, command)
+        }
         if profile.flags.contains(.noMulti) || Self.takesAllShards(command) {
             return reject(index, StatIndex(command)) { $0.error(Refusal.notInside) }
         }
@@ -124,6 +129,15 @@ extension CoreState {
             if refusesSubcommand(index, call) { return .goOn }
         }
         return nil
+    }
+
+    /// A transaction is admitted as a whole, so one that is larger than the node is refused like such a value.
+    private func couldNeverFit(
+        _ index: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
+    ) -> Bool {
+        guard let transaction = clients.connections[index].transaction else { return false }
+        return transaction.commands.body.requests.byteCount > Thresholds(base.tuning.maxMemory).largestValue
+            && judgesMemory(of: index) && profile.deniesOOM(command, arguments)
     }
 
     /// Commands that wait for an instant at which nobody holds any key, or for what comes after this one.

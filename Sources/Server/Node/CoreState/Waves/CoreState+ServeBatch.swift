@@ -27,7 +27,7 @@ extension CoreState {
     private mutating func countInFlight(_ batch: HopBatch) {
         guard clients.flight.isOn else { return }
         batch.flightBytes = batch.body.replies.buffer.count
-        base.node.memory.flight.add(batch.flightBytes)
+        base.node.memory.flight.addReplies(batch.flightBytes)
         lookAtRoom()
     }
 
