@@ -1,5 +1,6 @@
 """Under maxmemory, resident memory comes back after use: for each thing that takes memory, on a primary and on its replica."""
 
+import json
 import os
 import random
 import signal
@@ -274,3 +275,17 @@ def test_the_buffers_of_requests_that_are_answered_do_not_count(start):
                 writer.send(part)
         assert {writer.read_until(b"\r\n") for writer in writers} == {b"+OK\r\n"}
         assert int(node.info("memory")["used_memory"]) < 32 * MIB
+
+
+def test_the_heap_of_a_large_script_goes_back(start):
+    node = start(cores=2)
+    document = json.dumps([{"id": number, "name": f"product {number}"} for number in range(100_000)])
+    with node.connect() as connection:
+        small = [("EVAL", "return redis.call('INCR', KEYS[1])", 1, f"{{{tag}}}count") for tag in "ab" * 200]
+        connection.pipeline(small)
+        before = node.rss()
+        for tag in "abab":
+            assert connection.ask("EVAL", "return #cjson.decode(ARGV[1])", 1, f"{{{tag}}}count", document) == 100_000
+        connection.pipeline(small)
+        connection.ask("MEMORY", "PURGE")
+    wait_for(lambda: node.rss() < before + 10 * MIB, "the memory stays resident")

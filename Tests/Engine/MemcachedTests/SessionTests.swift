@@ -35,6 +35,36 @@ extension MemcachedSession {
 }
 
 @Suite struct SessionTests {
+    /// `*` stands for a value of 9 bytes that is sent from elsewhere.
+    @Test(arguments: [
+        (
+            "get a b\r\n", "$24\r\nVALUE a 0 9\r\n*\r\n\r\n$24\r\nVALUE b 0 9\r\n*\r\n\r\n",
+            "VALUE a 0 9\r\n*\r\nVALUE b 0 9\r\n*\r\nEND\r\n"
+        ),
+        ("get a b\r\n", "-ERR no\r\n$24\r\nVALUE b 0 9\r\n*\r\n\r\n", "SERVER_ERROR ERR no\r\n"),
+        (
+            "mg a\r\nmg b v\r\nmn\r\n", "$4\r\nHD\r\n\r\n$17\r\nVA 9\r\n*\r\n\r\n+PONG\r\n",
+            "HD\r\nVA 9\r\n*\r\nMN\r\n"
+        ),
+    ])
+    func omittedValuesKeepTheirPlaces(input: String, replies: String, expected: String) {
+        var session = MemcachedSession()
+        var (frames, values) = ([UInt8](), [OmittedValue]())
+        _ = session.commands([Array(input.utf8)])
+        for byte in replies.utf8 {
+            if byte == UInt8(ascii: "*") {
+                values.append(OmittedValue(offset: frames.count, byteCount: 9))
+            } else {
+                frames.append(byte)
+            }
+        }
+        var buffer = ByteBuffer()
+        session.translateReplies(frames.span.raw, omitting: &values, into: &buffer)
+        var text = buffer.bytes.copied()
+        for offset in values.compactMap(\.offset).reversed() { text.insert(UInt8(ascii: "*"), at: offset) }
+        #expect(String(decoding: text, as: UTF8.self) == expected)
+    }
+
     static let requests: [(input: String, commands: [String])] = [
         ("get a  b\r\n", ["MCREAD|a|get|q", "MCREAD|b|get|q"]),
         ("gats 9 a\n", ["MCALTER|a|gats|9"]),
