@@ -31,13 +31,21 @@ package struct RequestBuffers: ~Copyable {
     package static func owns(_ buffer: borrowing ByteBuffer) -> Bool { buffer.mark == mark }
 
     /// Gives a buffer room for the next bytes of a request. New memory is taken only as the bytes come.
-    /// - Parameter total: what the buffer holds once the request is complete; one of `sizes`.
-    package mutating func prepare(_ buffer: inout ByteBuffer, for incoming: Int, of total: Int) {
+    /// - Parameters:
+    ///   - total: what the buffer holds once the request is complete; one of `sizes`.
+    ///   - mayWait: the rest may not be received for long, so it gets no unused buffer, all of which would be resident.
+    package mutating func prepare(
+        _ buffer: inout ByteBuffer, for incoming: Int, of total: Int, mayWait: Bool = false
+    ) {
         let (needed, most) = (buffer.count + incoming, total + Self.spareBytes)
         guard buffer.capacity < most else { return }
-        if !Self.owns(buffer) {
+        let hasWaited =
+            buffer.capacity == Self.sizes.lowerBound
+            && buffers.indices.contains { buffers[$0].capacity >= most }
+        if !Self.owns(buffer) || hasWaited && !mayWait {
             var mapped =
-                lend(for: most) ?? ByteBuffer(capacity: max(needed, Self.sizes.lowerBound), alignment: 16)
+                (mayWait ? nil : lend(for: most))
+                ?? ByteBuffer(capacity: max(needed, Self.sizes.lowerBound), alignment: 16)
             mapped.append(buffer.bytes)
             buffer = mapped
         }
@@ -78,9 +86,11 @@ package struct RequestBuffers: ~Copyable {
 
 extension QueryBuffer {
     /// See `RequestBuffers.prepare`. False if the request is not of a size for that.
-    package mutating func prepare(for incoming: Int, missing: Int, from pool: inout RequestBuffers) -> Bool {
+    package mutating func prepare(
+        for incoming: Int, missing: Int, mayWait: Bool = false, from pool: inout RequestBuffers
+    ) -> Bool {
         guard RequestBuffers.sizes.contains(buffer.count + missing) else { return false }
-        pool.prepare(&buffer, for: incoming, of: buffer.count + missing)
+        pool.prepare(&buffer, for: incoming, of: buffer.count + missing, mayWait: mayWait)
         return true
     }
 }

@@ -126,6 +126,8 @@ extension IORing {
         case -ENOBUFS:
             counters.starvations &+= 1
             buffers.grow()
+            // The owner sees the start of a large request, and can pause it, before its socket is emptied.
+            if buffers.isBulk { sockets[slot].singleReceives = max(1, sockets[slot].singleReceives) }
             if wanted { sockets.appendStarved(slot: slot) }
         case 1... where sockets[slot].flags.contains(.singleShot): endedSingles.append(slot)
         case 1..., -ECANCELED, -EINTR, -EAGAIN:

@@ -197,7 +197,7 @@ extension IORing {
         let most = secure.pieceBytes
         var count = 0
         while count < most, unsafe !socket.unsent.isEmpty {
-            let part = unsafe socket.takeUnsent(atMost: most - count)
+            let part = unsafe socket.takeUnsent(atMost: most - count, joiningIn: secure.record)
             if let cause = unsafe socket.channel.write(part) {
                 socket.dropUnsent()
                 socket.notice = Event(.sendFailed, socket.id, count: ChannelErrors.code(for: cause))

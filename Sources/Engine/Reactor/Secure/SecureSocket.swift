@@ -64,18 +64,34 @@ import Synchronization
     }
 
     /// Takes the next bytes of the owner's send, at most `count`.
-    func takeUnsent(atMost count: Int) -> UnsafeRawBufferPointer {
+    private func takeUnsent(atMost count: Int) -> UnsafeRawBufferPointer {
         let part = unsafe UnsafeRawBufferPointer(rebasing: unsent.prefix(count))
         unsafe unsent = UnsafeRawBufferPointer(rebasing: unsent.dropFirst(count))
         while unsafe unsent.isEmpty, let next = unsafe laterParts.popLast() { unsafe unsent = next }
         return unsafe part
     }
 
+    /// The same, but short parts are put together in `record`: each would cost as much to encrypt as a long one.
+    func takeUnsent(atMost count: Int, joiningIn record: UnsafeMutableRawBufferPointer)
+        -> UnsafeRawBufferPointer
+    {
+        guard unsafe !laterParts.isEmpty, unsafe unsent.count < record.count else {
+            return unsafe takeUnsent(atMost: count)
+        }
+        var filled = 0
+        while filled < record.count, unsafe !unsent.isEmpty {
+            let part = unsafe takeUnsent(atMost: record.count - filled)
+            unsafe UnsafeMutableRawBufferPointer(rebasing: record[filled...]).copyMemory(from: part)
+            filled += part.count
+        }
+        return unsafe UnsafeRawBufferPointer(rebasing: record[..<filled])
+    }
+
     func dropUnsent() { unsafe (unsent, laterParts) = (UnsafeRawBufferPointer(start: nil, count: 0), []) }
 }
 
 /// The encrypted sockets of one ring. A ring that never had any has none of this.
-final class SecureSockets {
+@safe final class SecureSockets {
     struct Listener {
         let source: any ChannelSource
         /// Connections in handshake beyond this number are closed at once.
@@ -96,6 +112,8 @@ final class SecureSockets {
     /// Steps that workers have finished, and that earlier turns had no time for.
     var finishedSteps: [(socket: SecureSocket, step: HandshakeStep)] = []
 
+    /// Room for the plain text of one TLS record. Unsafe because it is lent to the channel.
+    let record = UnsafeMutableRawBufferPointer.allocate(byteCount: 16 << 10, alignment: 64)
     /// The sum of `coveredCount`.
     private var coveredBytes = 0
 
@@ -106,6 +124,8 @@ final class SecureSockets {
     init(inbox: HandshakeInbox, inboxSocket: SocketID) {
         (self.inbox, self.inboxSocket) = (inbox, inboxSocket)
     }
+
+    deinit { unsafe record.deallocate() }
 
     subscript(id: SocketID) -> SecureSocket? {
         guard Int(id.slot) < sockets.count, let socket = sockets[Int(id.slot)], socket.id == id else {

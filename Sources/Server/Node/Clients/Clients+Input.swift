@@ -30,11 +30,11 @@ extension Clients {
     /// False unless the connection is in the middle of a request that `requestBuffers` serves.
     @inline(__always)
     private mutating func prepareLargeRequest(_ index: ConnectionIndex, for incoming: Int) -> Bool {
-        guard connections[index].parser.awaitedLength >= RequestBuffers.sizes.lowerBound,
-            mayTakeRequestBuffer(index)
-        else { return false }
+        guard connections[index].parser.awaitedLength >= RequestBuffers.sizes.lowerBound else { return false }
         let missing = connections[index].parser.missingBytes(after: connections[index].queryBuffer.count)
-        return connections[index].queryBuffer.prepare(for: incoming, missing: missing, from: &requestBuffers)
+        let mayWait = mayWaitForRoom(index)
+        return connections[index].queryBuffer.prepare(
+            for: incoming, missing: missing, mayWait: mayWait, from: &requestBuffers)
     }
 
     /// Gives up the beginning of a request if it still lies at the end of `bytes`, and may be parsed there. Returns its length.

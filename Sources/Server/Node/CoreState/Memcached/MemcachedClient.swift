@@ -207,10 +207,13 @@ extension CoreState {
         of client: MemcachedClient, _ index: ConnectionIndex, receiving count: Int
     ) -> ByteBuffer {
         let length = client.session.arrivingLength
-        guard RequestBuffers.sizes.contains(length), clients.mayTakeRequestBuffer(index) else {
+        guard RequestBuffers.sizes.contains(length) else {
             return clients.bufferPool.lend() ?? ByteBuffer()
         }
-        client.session.preparePending { clients.requestBuffers.prepare(&$0, for: count, of: $1) }
+        let mayWait = clients.mayWaitForRoom(index)
+        client.session.preparePending {
+            clients.requestBuffers.prepare(&$0, for: count, of: $1, mayWait: mayWait)
+        }
         var commands = ByteBuffer()
         if case let all = client.session.pendingBytes + count, all >= length {
             clients.requestBuffers.prepare(&commands, for: all + 1024, of: length)
