@@ -321,7 +321,7 @@ let package = Package(
             swiftSettings: house),
         .executableTarget(
             name: "hitratio", dependencies: ["Keyspace", "PerfSupport"], path: "perf/hitratio",
-            exclude: ["README.md", "curve", "run"],
+            exclude: ["README.md", "curve", "memcached", "run"],
             swiftSettings: house),
         .executableTarget(
             name: "many-cores",

@@ -54,6 +54,10 @@ package protocol RingDriver: FileDriver, ~Copyable {
     /// handed over still arrive: a few `.received` may follow.
     mutating func pauseReceiving(_ socket: SocketID)
 
+    /// While this is on, a socket delivers one buffer in a turn, so that it can be paused before it has been emptied. That costs a submission
+    /// for each receive, and turning it on one for each socket.
+    mutating func receiveSingly(_ isOn: Bool)
+
     /// Receives what follows the `.received` event at hand straight into `room`, without waiting. For bulk input.
     ///
     /// Returns the number of bytes, or a negative errno value, which no event repeats. Returns 0 if no bytes can be had this way
@@ -106,6 +110,9 @@ package protocol RingDriver: FileDriver, ~Copyable {
 extension RingDriver where Self: ~Copyable {
     /// All bytes come as events.
     package mutating func receive(_ socket: SocketID, into room: inout MutableRawSpan) -> Int { 0 }
+
+    /// A pause takes effect soon enough.
+    package mutating func receiveSingly(_ isOn: Bool) {}
 
     /// Listeners never pause.
     package mutating func setAccepting(_ isAccepting: Bool, index: Int, backlog: Int32) {}

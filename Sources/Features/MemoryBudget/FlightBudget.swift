@@ -161,17 +161,9 @@ package struct FlightBudget {
             guard takePass(for: waiters[place].index, at: now) else { return nil }
             isTurnOfNewest.toggle()
         }
-        return grant(removeWaiter(at: place))
-    }
-
-    /// A waiter goes on at once, with what it has asked for.
-    package mutating func endWait(of index: ConnectionIndex) {
-        if let place = waiters.lastIndex(where: { $0.index == index }) { _ = grant(removeWaiter(at: place)) }
-    }
-
-    private mutating func grant(_ waiter: (index: ConnectionIndex, bytes: Int)) -> ConnectionIndex {
-        change(waiter.index) { $0.reserved = waiter.bytes }
-        return waiter.index
+        let (index, bytes) = removeWaiter(at: place)
+        change(index) { $0.reserved = bytes }
+        return index
     }
 
     package mutating func cancelWait(of index: ConnectionIndex) {

@@ -46,6 +46,19 @@ import Testing
             loop.ring.sockets[socket.slot].flags.intersection([.singleShot, .receiveArmed]) == .receiveArmed)
     }
 
+    @Test func aRingThatReceivesSinglyTakesOneBufferInATurn() throws {
+        let loop = try TestLoop(RingConfiguration.buffers(16, of: 64))
+        let (client, socket) = try loop.connect()
+        loop.ring.receiveSingly(true)
+        try #require(loop.run { $0.ring.sockets[socket.slot].flags.contains(.singleShot) })
+        let text = (0..<1000).map { UInt8($0 % 251) }
+        client.send(text)
+        try #require(loop.run { $0.received[socket] != nil })
+        #expect(loop.received[socket]?.count == 64)
+        loop.ring.receiveSingly(false)
+        #expect(loop.run { $0.received[socket] == text })
+    }
+
     @Test func aPausedSocketKeepsItsBytes() throws {
         let loop = try TestLoop()
         let (client, socket) = try singleShot(loop)

@@ -20,6 +20,14 @@ extension IORing {
         return result == -EAGAIN || result == -EINTR ? 0 : Int(result)
     }
 
+    /// See the protocol. A cancelled receive is armed again.
+    package mutating func receiveSingly(_ isOn: Bool) {
+        guard exchange(&receivesSingly, with: isOn) != isOn, isOn else { return }
+        for index in 0..<sockets.count where sockets[index].flags.isDisjoint(with: [.singleShot, .closing]) {
+            cancelReceive(index)
+        }
+    }
+
     /// Keeps a socket single-shot, or begins the change. Returns whether its receive has ended with the event at hand.
     mutating func disarm(_ socket: SocketID) -> Bool {
         let index = socket.slot
@@ -84,7 +92,7 @@ extension IORing {
     @inline(never)
     mutating func prepareSingleReceive(_ index: UInt32, in entry: UnsafeMutablePointer<io_uring_sqe>) {
         unsafe io_uring_prep_recv(entry, sockets[index].descriptor, nil, buffers.size, 0)
-        sockets[index].singleReceives -= 1
+        if sockets[index].singleReceives > 0 { sockets[index].singleReceives -= 1 }
         sockets[index].flags.insert(.singleShot)
     }
 }

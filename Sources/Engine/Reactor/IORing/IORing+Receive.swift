@@ -52,7 +52,7 @@ extension IORing {
     /// Queues the receive.
     mutating func armReceive(_ slot: UInt32) {
         let entry = unsafe nextSubmission()
-        if sockets[slot].singleReceives > 0 {
+        if sockets[slot].singleReceives > 0 || receivesSingly {
             unsafe prepareSingleReceive(slot, in: entry)
         } else {
             // Length 0: as much as the chosen buffer holds. Kernels before 6.10 accept nothing else.
@@ -126,8 +126,6 @@ extension IORing {
         case -ENOBUFS:
             counters.starvations &+= 1
             buffers.grow()
-            // The owner sees the start of a large request, and can pause it, before its socket is emptied.
-            if buffers.isBulk { sockets[slot].singleReceives = max(1, sockets[slot].singleReceives) }
             if wanted { sockets.appendStarved(slot: slot) }
         case 1... where sockets[slot].flags.contains(.singleShot): endedSingles.append(slot)
         case 1..., -ECANCELED, -EINTR, -EAGAIN:

@@ -53,6 +53,8 @@ package struct IORing: RingDriver, ~Copyable {
     var hasUnsettledSends = false
     /// Sockets whose single-shot receive has brought bytes in this turn.
     var endedSingles = UniqueArray<UInt32>()
+    /// All receives are single-shot.
+    var receivesSingly = false
     /// The sends of several pieces that are in flight, by socket index.
     var gatheredSends: [UInt32: GatheredSend] = [:]
     /// The longest single send. More goes in pieces, like short sends: so it shows that somebody reads. (Tests change it.)

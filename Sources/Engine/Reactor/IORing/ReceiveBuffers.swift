@@ -152,13 +152,10 @@ struct ReceiveBuffers: ~Copyable {
         return unsafe UnsafeMutableRawBufferPointer(start: memory + Int(buffer.rawValue) &* size, count: size)
     }
 
-    /// What arrives is mostly large requests or long pipelines.
-    var isBulk: Bool { bulk > 0 }
-
     /// A socket has found no buffer: the kernel gets more, as far as there are any. Large requests would fill any number and gain
     /// nothing, so their bytes wait in the sockets.
     mutating func grow() {
-        guard !isBulk || allotment < 2 * allotmentMin else { return }
+        guard bulk <= 0 || allotment < 2 * allotmentMin else { return }
         allotment = min(count, allotment + max(1, allotment / 8))
         while published < allotment, !spare.isEmpty {
             publish(Int(spare.removeLast()))

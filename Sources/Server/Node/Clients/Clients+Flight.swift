@@ -47,14 +47,9 @@ extension Clients {
     /// Has a connection in the middle of a large request wait for room, unless it has that.
     mutating func admitUpload(_ index: ConnectionIndex, _ base: inout CoreBase) {
         let flags = connections[index].flags
-        guard flags.isDisjoint(with: [.neverWaitsForRoom, .refusing, .executing, .peerClosed]) else { return }
-        let (known, received, valueLength) = connections[index].upload
-        guard !flags.contains(.awaitsRoom) else {
-            // The kernel hands over a burst before it pauses. To finish a value that has mostly come frees more than it takes.
-            guard 2 * min(received, valueLength) >= known, known > 0 else { return }
-            flight.endWait(of: index)
-            return connections[index].getRoom()
-        }
+        guard flags.isDisjoint(with: [.neverWaitsForRoom, .refusing, .executing, .peerClosed, .awaitsRoom])
+        else { return }
+        let (known, received) = connections[index].upload
         guard known > FlightBudget.allowance, !flags.contains(.hasRoom) || !flight.covers(known, of: index)
         else { return }
         // Of a request with many arguments only a part is known.
@@ -122,15 +117,15 @@ extension Connection {
         flags.intersection([.hasRoom, .inTransaction]) == .hasRoom && queryBuffer.isEmpty && memcached == nil
     }
 
-    /// Of its incomplete request, with the transaction that it belongs to: how long that is at least, how much has come, and the length
-    /// of the value that is arriving.
-    fileprivate var upload: (known: Int, received: Int, valueLength: Int) {
+    /// Of its incomplete request, with the transaction that it belongs to: how long that is at least, and how much has come.
+    fileprivate var upload: (known: Int, received: Int) {
         if let client = memcached {
             let received = client.session.pendingBytes
-            return (max(received, client.session.arrivingLength), received, client.session.arrivingLength)
+            return (max(received, client.session.arrivingLength), received)
         }
         let received = queryBuffer.count + (flags.contains(.inTransaction) ? transaction?.usedBytes ?? 0 : 0)
-        guard !queryBuffer.isEmpty else { return (received, received, 0) }
-        return (received + parser.missingBytes(after: queryBuffer.count), received, parser.awaitedLength)
+        return (
+            received + (queryBuffer.isEmpty ? 0 : parser.missingBytes(after: queryBuffer.count)), received
+        )
     }
 }

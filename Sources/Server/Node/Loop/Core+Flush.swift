@@ -94,6 +94,8 @@ extension Core where Ring: ~Copyable {
     }
 
     private mutating func changeReceiving() {
+        // The next requests will wait too, and have to stay in their sockets.
+        if state.clients.flight.waiterCount > 0 { ring.receiveSingly(true) }
         // Who is being closed receives nothing more, and the ring knows nothing of it any more.
         for change in state.clients.receiveList
         where state.clients.isCurrent(change.socket)

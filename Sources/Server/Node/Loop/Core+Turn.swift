@@ -64,7 +64,10 @@ extension Core where Ring: ~Copyable {
         let tick = state.base.background.nextTick
         state.base.slice.timer.enter(.background)
         state.runBackground()
-        if state.base.background.nextTick != tick { ring.trim() }
+        if state.base.background.nextTick != tick {
+            ring.trim()
+            if !state.clients.flightLooks.isShort { ring.receiveSingly(false) }
+        }
         flush()
         if state.lending.isHolding { settleBorrowedShards() }
         if state.base.coreCount > 1 { state.base.panel.turnBeganAt.store(.max, ordering: .relaxed) }
