@@ -159,9 +159,10 @@ def test_strings_are_read_while_uploads_wait(start, cores):
         assert node.info()["buffer_waits"] == waits != "0"
 
 
-def test_a_transaction_that_is_larger_than_the_node_is_refused(start, cores):
+@pytest.mark.parametrize(("count", "size"), [(200, 60_000), (2, 5 * MIB)])
+def test_a_transaction_that_is_larger_than_the_node_is_refused(start, cores, count, size):
     node = start({"maxmemory": "8mb"}, cores=cores)
     with node.connect() as client:
-        replies = client.pipeline([("MULTI",), *[("SET", number, "x" * 60_000) for number in range(200)], ("EXEC",)])
+        replies = client.pipeline([("MULTI",), *[("SET", number, "x" * size) for number in range(count)], ("EXEC",)])
         assert replies[-2].startswith(b"-OOM") and replies[-1].startswith(b"-EXECABORT")
         assert client.ask("DBSIZE") == 0

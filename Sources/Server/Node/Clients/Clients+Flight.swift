@@ -24,7 +24,7 @@ extension Clients {
     /// Brings the budget up to date with a connection's buffers.
     @inline(never)
     mutating func countFlight(_ index: ConnectionIndex) {
-        if connections[index].hasUsedRoom { useRoom(index) }
+        if connections[index].flags.contains(.hasRoom), connections[index].isBetweenUploads { useRoom(index) }
         let flags = connections[index].flags
         let isLarge =
             connections[index].inputBytes + connections[index].outputBytes >= FlightBudget.allowance
@@ -89,10 +89,12 @@ extension Clients {
             && base.now.rawValue - connections[index].lastActiveAt > stallMillis(of: index)
     }
 
-    /// A socket reports nothing until its reader has taken a third of the kernel's buffer, which can be more than 1 MiB.
+    /// A socket reports nothing until its reader has taken a third of the kernel's buffer, which can be more than 1 MiB. And between
+    /// the commands of a transaction, a client may well be busy with something else.
     private func stallMillis(of index: ConnectionIndex) -> Int64 {
         guard flight.hasWaiters else { return Bound.fixed(60_000, .promised) }
-        return Bound.fixed(connections[index].flags.contains(.sending) ? 30_000 : 2000, .promised)
+        let isUploading = connections[index].isAmidRequest && !connections[index].flags.contains(.sending)
+        return Bound.fixed(isUploading ? 2000 : 30_000, .promised)
     }
 
     func mayWaitForRoom(_ index: ConnectionIndex) -> Bool {
@@ -112,10 +114,10 @@ extension Connection {
             + order.requestBytes
     }
 
-    /// An EXEC need not pass through the query buffer.
-    fileprivate var hasUsedRoom: Bool {
-        flags.intersection([.hasRoom, .inTransaction]) == .hasRoom && queryBuffer.isEmpty && memcached == nil
-    }
+    /// Nothing is left that it could have asked room for. An EXEC need not pass through the query buffer.
+    var isBetweenUploads: Bool { !flags.contains(.inTransaction) && !isAmidRequest }
+
+    fileprivate var isAmidRequest: Bool { !queryBuffer.isEmpty || memcached?.session.pendingBytes ?? 0 > 0 }
 
     /// Of its incomplete request, with the transaction that it belongs to: how long that is at least, and how much has come.
     fileprivate var upload: (known: Int, received: Int) {

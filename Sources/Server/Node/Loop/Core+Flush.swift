@@ -52,7 +52,7 @@ extension Core where Ring: ~Copyable {
         else { return }
         guard !state.clients.connections[index].reply.buffer.isEmpty else {
             state.clients.takeBackBuffer(of: index, state.base)
-            if flags.contains(.holdsBudget) { state.clients.countFlight(index) }
+            if flags.contains(.holdsBudget) { state.recountFlight(index) }
             state.closeIfDone(index)
             return
         }

@@ -322,7 +322,7 @@ extension CoreState {
 
     @inline(never)
     private mutating func sentLargeOutput(_ index: ConnectionIndex) {
-        if clients.connections[index].flags.contains(.holdsBudget) { clients.countFlight(index) }
+        if clients.connections[index].flags.contains(.holdsBudget) { recountFlight(index) }
         if clients.connections[index].flags.contains(.throttled),
             clients.connections[index].outputBytes < OutputSize.throttled
         {

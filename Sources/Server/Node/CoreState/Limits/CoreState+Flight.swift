@@ -39,6 +39,17 @@ extension CoreState {
         lookAtRoom()
     }
 
+    /// A connection that the budget counts has no more to send for now.
+    @inline(never)
+    mutating func recountFlight(_ index: ConnectionIndex) {
+        guard clients.connections[index].flags.contains(.awaitsRoom),
+            clients.connections[index].isBetweenUploads
+        else { return clients.countFlight(index) }
+        // Its whole transaction had come before receiving paused.
+        clients.useRoom(index)
+        limitQueryBuffer(index)
+    }
+
     var flightDeadline: Instant? {
         if clients.flight.waiterCount > 0 { return base.instant.advanced(byMillis: Self.lookMillis) }
         return clients.flight.holders.isEmpty ? nil : base.instant.advanced(byMillis: Self.stallCheckMillis)

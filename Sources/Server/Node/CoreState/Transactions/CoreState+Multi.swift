@@ -136,7 +136,8 @@ extension CoreState {
         _ index: ConnectionIndex, _ command: CommandID, _ profile: CommandProfile, _ arguments: Arguments
     ) -> Bool {
         guard let transaction = clients.connections[index].transaction else { return false }
-        return transaction.commands.body.requests.byteCount > Thresholds(base.tuning.maxMemory).largestValue
+        return transaction.commands.body.requests.byteCount + arguments.bytes.byteCount
+            > Thresholds(base.tuning.maxMemory).largestValue
             && judgesMemory(of: index) && profile.deniesOOM(command, arguments)
     }
 
