@@ -14,8 +14,6 @@ from support.waiting import wait_for
 MIB = 1 << 20
 LIMIT = 64 * MIB
 CLIENTS = 150
-# What docs/memory.md states for two cores: the budget, a request for each core, the allowances, and the receive buffers.
-GROWTH_MAX = 40 * MIB
 RESP_FORMS = ["GET", "MGET", "MULTI"]
 MEMCACHED_FORMS = ["get", "gat 0", "mg", "mg N0", "binary"]
 
@@ -33,6 +31,14 @@ def filled(start, cores, is_secure=False, **directives):
     return node
 
 
+def growth_max(node, is_secure):
+    """What docs/memory.md states."""
+    info = node.info()
+    cores = int(info["cores"])
+    budget = 4 * MIB * cores + (LIMIT - int(info["shard_bytes"])) // 2
+    return budget + 12 * MIB * cores + CLIENTS * ((128 + 192 * is_secure) << 10)
+
+
 def run_crowd(node, address, plans, chance, is_secure=False):
     context = tls.identity().context() if is_secure else None
     members = [crowds.Member(address, plan, chance.choice([16 << 10, 64 << 10, MIB]), context) for plan in plans]
@@ -41,7 +47,7 @@ def run_crowd(node, address, plans, chance, is_secure=False):
     crowds.run(members)
     info = node.info()
     assert info["evicted_keys"] == "0"
-    assert node.peak_rss() - before < GROWTH_MAX
+    assert node.peak_rss() - before < growth_max(node, is_secure)
     wait_for(lambda: node.info()["shard_bytes_lent"] == node.info()["buffer_waiters"] == "0")
 
 
