@@ -30,7 +30,7 @@ import Testing
         (964_000_197, "a waiting write searches a group for rare keys"),
         (964_000_564, "a wave appends to compressed values on a full node"),
         (960_000_599, "a write finds one of its keys expired"),
-        (964_000_450, "a write has waited for a lock on a full core with nothing to evict"),
+        (964_003_008, "a write has waited for a lock on a full core with nothing to evict"),
         (960_000_267, "a write is refused because no key is left to evict"),
         (964_002_897, "a write runs on a full node ahead of a step that has been granted the shard"),
         (960_000_455, "a write waits on its own core while keys have read copies"),
@@ -96,6 +96,22 @@ import Testing
         let outcome = Simulation.outcome(of: Scenario(seed: seed))
         for finding in outcome.findings { Issue.record("\(finding)") }
         #expect(outcome.situations[situation] != nil, "the seed no longer reaches its situation")
+    }
+
+    @Test(
+        arguments: [
+            (1_440_000_000, nil), (1_440_000_022, nil),
+            (1_440_000_030, "a request waits for room to arrive in"),
+            (1_440_000_147, nil), (1_440_000_228, "a read waits for room for its reply"),
+        ] as [(UInt64, String?)])
+    func withASmallBudget(seed: UInt64, situation: String?) {
+        var scenario = Scenario(seed: seed)
+        scenario.switches.formUnion([.memoryLimit, .smallBounds])
+        let outcome = Simulation.outcome(of: scenario)
+        for finding in outcome.findings { Issue.record("\(finding)") }
+        if let situation {
+            #expect(outcome.situations[situation] != nil, "the seed no longer reaches its situation")
+        }
     }
 
     @Test func aClusterThatHasJustComeUp() {

@@ -70,7 +70,7 @@ extension CoreState {
     private mutating func visitConnections() {
         for index in clients.connections.indices where clients.connections[index].flags.contains(.open) {
             limitOutput(index)
-            if clients.flight.isOn { clients.countFlight(index) }
+            clients.countFlight(index)
             if clients.connections[index].outputBytes < OutputSize.throttled {
                 clients.connections[index].patience = 0
             }

@@ -12,6 +12,7 @@ extension CoreState {
         countClientBytes()
         resizeFlightBudget()
         followFlight()
+        for index in Array(clients.flight.holders) { clients.countFlight(index) }
         for socket in blocking.waiters.keys where clients.isCurrent(socket) {
             clients.updateAccount(socket.index, base)
         }
