@@ -27,7 +27,6 @@ import Testing
         (960_001_586, "a request arrives while an excess is evicted"),
         (960_000_308, "a shard grows while it counts the keys of its groups"),
         (960_000_938, "a time slice ends within a wave"),
-        (964_000_197, "a waiting write searches a group for rare keys"),
         (964_000_564, "a wave appends to compressed values on a full node"),
         (960_000_599, "a write finds one of its keys expired"),
         (964_003_008, "a write has waited for a lock on a full core with nothing to evict"),
@@ -46,9 +45,19 @@ import Testing
 
     @Test func whileTheClockIsSet() {
         check(
-            961_004_721, reaches: "a step gets its time in a wave from before the clock was set back",
-            with: [.clockSteps, .wholeShards, .stalls, .deepPipelines],
-            without: [.calm, .largeLimits])
+            961_006_163, reaches: "a step gets its time in a wave from before the clock was set back",
+            with: [.clockSteps, .wholeShards, .stalls, .deepPipelines, .transactions, .slowCommands],
+            without: [
+                .calm, .largeLimits, .cluster, .replica, .aof, .memoryLimit, .keyGroup, .largeValues,
+                .largeReads, .syncReplicas, .scripts,
+            ])
+    }
+
+    @Test func withFewKeysInAFullGroup() {
+        check(
+            964_004_056, reaches: "a waiting write searches a group for rare keys",
+            with: [.keyGroup, .memoryLimit, .largeLimits],
+            without: [.calm, .largeReads, .replica, .syncReplicas, .aof])
     }
 
     @Test func aTransactionTakesRoundTripsForEachStoreCommand() {
