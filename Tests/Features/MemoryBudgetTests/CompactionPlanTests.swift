@@ -20,7 +20,7 @@ struct CompactionPlanTests {
 
     @Test func atTheLimitWasteIsAlwaysCompacted() {
         #expect(effort(4, bytes: 1 << 20, isActive: false, isOverLimit: true) == 25)
-        #expect(effort(2, isActive: false, isOverLimit: true) == 0)
+        #expect(effort(1, isActive: false, isOverLimit: true) == 0)
     }
 
     @Test func oddThresholdsDoNotDivideByNothing() {
