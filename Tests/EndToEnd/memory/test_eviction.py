@@ -380,13 +380,18 @@ def test_a_lower_limit_takes_no_more_than_it_must(start, cores):
     server = start(cores=cores)
     with server.connect(timeout=30) as connection:
         assert not _write(connection, range(60_000))
-        # Buffers of the writes count as memory too, until they are given back.
+        # Buffers of the writes show in used_memory, until they are given back.
         wait_for(lambda: int(server.info("memory")["mem_clients_normal"]) < MIB, "the buffers stay")
         limit = 20 * MIB
         connection.command("CONFIG", "SET", "maxmemory", str(limit), "maxmemory-policy", "allkeys-lru")
-        wait_for(lambda: int(server.info("memory")["used_memory"]) <= limit, "the limit is not reached")
+
+        def counted():
+            info = server.info("memory")
+            return int(info["used_memory"]) - int(info["mem_not_counted_for_evict"])
+
+        wait_for(lambda: counted() <= limit, "the limit is not reached")
         time.sleep(0.5)  # in which nothing more may go
-        assert limit * 0.8 < int(server.info("memory")["used_memory"]) <= limit
+        assert limit * 0.8 < counted() <= limit
         # What comes now replaces as much as it brings, also while freed pages are still being given back.
         for first in range(100_000, 110_000, 1000):
             assert not _write(connection, range(first, first + 1000))

@@ -28,8 +28,8 @@ struct CompactionWork {
     static var unitsPerLook: Int { Bound.varied(1024, atLeast: 1) }
     /// The time between a pass and the next look at the waste, and between two looks. Fast writes leave megabytes meanwhile.
     static var pauseMillis: UInt64 { Bound.varied(10, atLeast: 1) }
-    /// The same after a plan that has found nothing to move.
-    static var futilePauseMillis: UInt64 { Bound.varied(100, atLeast: 1) }
+    /// The same without a limit, and after a plan that has found nothing to move.
+    static var longPauseMillis: UInt64 { Bound.varied(100, atLeast: 1) }
 
     /// The shortest pass that is logged, the time between its progress lines, and the time before another pass is logged: under
     /// many writes one pass follows the other.

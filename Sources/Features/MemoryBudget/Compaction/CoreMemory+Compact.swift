@@ -39,7 +39,7 @@ extension CoreMemory {
     private mutating func beginCompactionIfWorthIt(on shard: inout Shard, at instant: Instant) {
         let effort = settings.compaction.effort(for: waste(in: shard))
         compaction.nextSlice = instant.advanced(
-            byMillis: effort > 0 ? CompactionWork.futilePauseMillis : CompactionWork.pauseMillis)
+            byMillis: effort > 0 ? CompactionWork.longPauseMillis : pauseMillis)
         guard effort > 0, shard.beginCompaction() else { return }
         compaction.effort = effort
         compaction.beganAt = instant
@@ -54,7 +54,11 @@ extension CoreMemory {
         if compaction.isReported { reportEnd(of: shard, at: instant) }
         compaction.nanos &+= instant.nanoseconds &- compaction.beganAt.nanoseconds
         compaction.effort = 0
-        compaction.nextSlice = instant.advanced(byMillis: CompactionWork.pauseMillis)
+        compaction.nextSlice = instant.advanced(byMillis: pauseMillis)
+    }
+
+    private var pauseMillis: UInt64 {
+        settings.residentLimit > 0 ? CompactionWork.pauseMillis : CompactionWork.longPauseMillis
     }
 
     private func waste(in shard: borrowing Shard) -> CompactionPlan.Waste {

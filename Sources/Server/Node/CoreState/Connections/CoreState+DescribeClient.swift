@@ -85,5 +85,5 @@ extension CoreState {
 
 extension Connection {
     /// All memory of it, buffers included.
-    var bytes: Int { MemoryLayout<Connection>.stride + bufferBytes }
+    var bytes: Int { MemoryLayout<Connection>.stride + bufferBytes + pins.byteCount }
 }
