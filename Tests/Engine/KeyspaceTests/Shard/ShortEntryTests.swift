@@ -40,9 +40,9 @@ import Testing
         var renewed = makeShard()
         let key = [UInt8](repeating: 0x6B, count: keyLength)
         let hash = kept.hash(key.raw)
-        for step in 0..<600 {
+        for step in 0..<800 {
             let value = [UInt8](
-                repeating: UInt8(step % 256), count: [0, 1010, 65_525][step / 200] + dice.below(20))
+                repeating: UInt8(step % 256), count: [0, 502, 1010, 65_525][step / 200] + dice.below(20))
             let expiry: ExpiryChange = step / 10 % 2 == 0 ? .clear : .at(start + Int64(1 + dice.below(99)))
             let tag = ItemTag(rawValue: dice.below(4) == 0 ? 7 : 0)
             if let old = renewed.locate(key.raw, hash, in: db0) { renewed.remove(old, in: db0) }
@@ -65,7 +65,7 @@ import Testing
                 short = array(bytes)
             }
             #expect(other == (short == nil ? id : nil))
-            #expect(short == (keyLength < 256 && value.count < 65_536 ? value : nil))
+            #expect(short == (keyLength < 256 && value.count < 512 ? value : nil))
         }
         let complaints = kept.checkInvariants()
         #expect(complaints == [])
