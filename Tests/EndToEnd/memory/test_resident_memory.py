@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 
 import pytest
-from support.memcached import with_port
+from support import settings
+from support.memcached import Command, exchange, statistics, store, with_port
 from support.replication import ask, assert_copies, follow, with_cores
 from support.resp import Connection, ErrorReply, parse
 from support.slots import keys_on_each_core
@@ -289,3 +290,16 @@ def test_the_heap_of_a_large_script_goes_back(start):
         connection.pipeline(small)
         connection.ask("MEMORY", "PURGE")
     wait_for(lambda: node.rss() < before + 10 * MIB, "the memory stays resident")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("sizes", [(2000, 30_000), (100, 4000), (20_000, 500_000)], ids=str)
+def test_memcached_stays_within_what_its_manual_says(sizes):
+    chance, limit = random.Random(f"{settings.seed()} {sizes}"), 512 * MIB
+    with Command("-l", "127.0.0.1", "-p", "{port}", "-m", limit // MIB, "-t", 2) as server, Connection(server.memcached) as client:
+        for phase, (least, most) in enumerate([(2000, 2000), sizes]):
+            for batch in range(int(1.2 * limit / (50 * (least + most) / 2))):
+                lines = [line for number in range(50) for line in store(f"{phase}:{batch}:{number}", chance.randint(least, most))]
+                assert exchange(client, *lines) == ["STORED"] * 50
+        assert int(statistics(server)["evictions"]) > 0
+        assert server.peak_rss() <= limit + 60 * MIB
