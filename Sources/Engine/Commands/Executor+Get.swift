@@ -100,10 +100,10 @@ extension ReplyWriter {
         return true
     }
 
-    /// Notes a pin whose frame has just been written. Its bytes count against the limit.
+    /// Notes a pin whose frame has just been written. Its bytes count against the limit, unless pins are free.
     mutating func place(_ pin: ValuePin, of shard: inout Shard) {
         shard.pins?.append(PlacedPin(pin, frameEnd: buffer.count))
-        if limit != .max { limit -= pin.byteCount }
+        if limit != .max, !shard.arePinsFree { limit -= pin.byteCount }
     }
 
     /// Writes a string, or only its frame if a pin is returned.
@@ -112,7 +112,7 @@ extension ReplyWriter {
         do {
             let value = shard.value(of: id)
             guard shard.prefersPin(for: value.byteCount, behind: buffer.count), mayPin,
-                buffer.count &+ value.byteCount <= limit
+                buffer.count &+ (shard.arePinsFree ? 0 : value.byteCount) <= limit
             else {
                 bulk(value)
                 return nil

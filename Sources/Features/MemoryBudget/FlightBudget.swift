@@ -11,6 +11,7 @@ package final class NodeFlight: Sendable {
     fileprivate let replyBytes = Atomic<Int>(0)
     fileprivate let orphanBytes = Atomic<Int>(0)
     fileprivate let waiterCount = Atomic<Int>(0)
+    fileprivate let largeReplyBytes = Atomic<Int>(0)
     private let paddingAfter = SIMD8<UInt64>()
 
     package init() {}
@@ -116,6 +117,13 @@ package struct FlightBudget {
             node.add(-holding.total, replies: -holding.replyBytes)
         }
         if pass?.index == index { pass = nil }
+    }
+
+    /// The size of the latest large reply on any core, which is the guess for the reads that wait.
+    package var replyGuess: Int { max(Self.allowance, node.largeReplyBytes.load(ordering: .relaxed)) }
+
+    package func noteReply(byteCount: Int) {
+        if byteCount >= Self.allowance { node.largeReplyBytes.store(byteCount, ordering: .relaxed) }
     }
 
     /// Notes the bytes of this core's pinned values that have lost their keys.

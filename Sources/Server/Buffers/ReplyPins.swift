@@ -52,6 +52,12 @@ package struct BatchPins: Sendable {
         values[request, default: []] += pinned
         byteCount += pinned.byteCount
     }
+
+    package mutating func remove(request: Int) -> [PinnedValue] {
+        let pinned = values.removeValue(forKey: request) ?? []
+        byteCount -= pinned.byteCount
+        return pinned
+    }
 }
 
 /// The pinned values among one connection's replies. Lives on the connection's core.

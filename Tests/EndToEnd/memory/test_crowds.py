@@ -8,6 +8,7 @@ import pytest
 from support import crowds, settings, tls
 from support.memcached import say, store, with_port
 from support.ports import free_port
+from support.replication import with_cores
 from support.resp import Connection, ConnectionClosed, encode
 from support.waiting import wait_for
 
@@ -39,15 +40,20 @@ def growth_max(node, is_secure):
     return budget + 12 * MIB * cores + CLIENTS * ((128 + 192 * is_secure) << 10)
 
 
-def run_crowd(node, address, plans, chance, is_secure=False):
+def run_crowd(node, address, plans, chance, is_secure=False, is_burst=False):
+    """In a burst of MGETs, nobody reads before some have to wait."""
     context = tls.identity().context() if is_secure else None
     members = [crowds.Member(address, plan, chance.choice([16 << 10, 64 << 10, MIB]), context) for plan in plans]
     node.forget_peak()
     before = node.rss()
+    if is_burst:
+        crowds.ask_at_once(members)
+        wait_for(lambda: int(node.info()["buffer_waiters"]) > 0)
     crowds.run(members)
     info = node.info()
     assert info["evicted_keys"] == "0"
-    assert node.peak_rss() - before < growth_max(node, is_secure)
+    divided = 3 * sum(len(plan[0].request) for plan in plans) if is_burst else 0
+    assert node.peak_rss() - before < growth_max(node, is_secure) + divided
     wait_for(lambda: node.info()["shard_bytes_lent"] == node.info()["buffer_waiters"] == "0")
 
 
@@ -88,6 +94,28 @@ def test_readers_of_a_collection_wait_for_room(start, cores, directives):
     info = node.info()
     assert int(info["buffer_waits"]) > 0
     assert info["cmdstat_lrange"].startswith(f"calls={2 * CLIENTS},") and int(info["keyspace_hits"]) == 3 * CLIENTS
+
+
+@pytest.mark.each_value_once()
+@pytest.mark.parametrize("cores", [1, 2, 8])
+@pytest.mark.parametrize("tag", [b"", b"{one}"], ids=["any shard", "one shard"])
+@pytest.mark.parametrize("kind", ["short", "large request", "compressed"])
+def test_readers_of_values_that_cannot_be_pinned_wait_for_room(start, kind, tag, cores):
+    chance = random.Random(f"{settings.seed()} {kind} {tag}")
+    is_compressed = kind == "compressed"
+    count, digits = 50 if is_compressed else 2500, 25 if kind == "large request" else 4
+    node = filled(start, cores, **with_cores(cores))
+    sizes = [chance.randrange(10_000, 30_000) if is_compressed else chance.choice([0, 511, 512, *range(400, 420)]) for _ in range(count)]
+    items = [(b"%s%0*d" % (tag, digits, number), (chance.randbytes(8) * size)[:size]) for number, size in enumerate(sizes)]
+    with node.connect() as client:
+        client.pipeline([("SET", *item) for item in items])
+        if is_compressed:
+            client.ask("CONFIG", "SET", "value-compression", "yes", "value-compression-idle", 0)
+            wait_for(lambda: int(node.info()["compressed_values"]) == 5000 + count)
+            client.pipeline([("SET", f"large:{number}", chance.randbytes(MIB)) for number in range(50)])
+    many = crowds.Exchange(encode("MGET", *dict(items)), (encode(*dict(items).values()),))
+    plans = [[many, crowds.read("MGET", chance.choices(items, k=3))] for _ in range(CLIENTS)]
+    run_crowd(node, node.address, plans, chance, is_burst=True)
 
 
 def test_stalled_uploads_are_closed_and_hold_up_nobody(start, cores):

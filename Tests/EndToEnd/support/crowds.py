@@ -115,6 +115,13 @@ class Member:
             self.awaited[-1:] = [(piece[len(data):], is_known)] if len(data) < len(piece) else []
 
 
+def ask_at_once(members: list[Member]) -> None:
+    """Each sends its first request, which must fit into the kernel's buffers, and reads nothing."""
+    while asking := [member for member in members if member.unsent or not member.awaited]:
+        for member in asking:
+            member.advance()
+
+
 def run(members: list[Member]) -> None:
     """Until all have had their replies."""
     try:

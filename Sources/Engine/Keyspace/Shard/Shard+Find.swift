@@ -12,7 +12,7 @@ extension Shard {
         lookUp(key, hash, in: index, at: now, mode)
     }
 
-    /// `find`, which returns the value of a string below 64 KiB that is kept as it is. Any other entry goes to `other`.
+    /// `find`, which returns the value of a string that is kept as it is and is too short to be pinned. Any other entry goes to `other`.
     @_lifetime(&self)
     package mutating func findShortString(
         _ key: RawSpan, _ hash: KeyHash, in index: DatabaseIndex, at now: UnixMillis, _ mode: LookupMode,

@@ -54,6 +54,8 @@ import Memory
     package var pins: [PlacedPin]?
     /// Values that would take a buffer of replies beyond this are pinned although they are not large.
     package var copiedBytesMax = Int.max
+    /// Pinned values do not count against the limit of the reply that is being written.
+    package var arePinsFree = false
     /// While a log is replayed nothing expires: what expired then is in the log as a removal, and what was prolonged then
     /// must live until the log says so.
     package var isReplaying = false {

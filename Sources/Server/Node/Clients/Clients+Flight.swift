@@ -13,8 +13,6 @@ struct FlightLooks {
     var isShortForPins = false
     /// Nothing follows the request at hand in its connection's input.
     var isAtLastRequest = false
-    /// The size of the latest large reply, which is the guess for those that wait.
-    var replyBytes = 0
     var nextResize = Instant.past
     var nextStallCheck = Instant.past
 }

@@ -12,7 +12,7 @@ extension Connection {
             case scriptClient, memcached, regionLink, awaitsWatch
             case hasWaitingReads, takesMissReports, receivesBulk, staysOnCore, marksScriptErrors, shared
             case dropsOutput, sendsCopies, importSource, awaitsSnapshot
-            case holdsBudget, awaitsRoom, hasRoom, hadLargeReply
+            case holdsBudget, awaitsRoom, hasRoom, repeatsRead, hadLargeReply
         }
 
         @usableFromInline package let rawValue: UInt64
@@ -152,6 +152,8 @@ extension Connection {
         static var awaitsRoom: Self { Self(.awaitsRoom) }
         /// Its next request has been granted that room.
         static var hasRoom: Self { Self(.hasRoom) }
+        /// The room that it has or waits for is for the reply of a trial.
+        static var repeatsRead: Self { Self(.repeatsRead) }
         /// Its output has been large while the budget had no room, and no trial has been small since.
         static var hadLargeReply: Self { Self(.hadLargeReply) }
     }

@@ -198,14 +198,15 @@ extension Connection {
 
 extension Connection {
     mutating func holdBudget() { flags.insert(.holdsBudget) }
-    mutating func releaseBudget() { flags.subtract([.holdsBudget, .hasRoom]) }
+    mutating func releaseBudget() { flags.subtract([.holdsBudget, .hasRoom, .repeatsRead]) }
+    mutating func repeatRead() { flags.insert(.repeatsRead) }
 
     mutating func awaitRoom() { flags = flags.subtracting(.hasRoom).union([.holdsBudget, .awaitsRoom]) }
     mutating func getRoom() { flags = flags.subtracting(.awaitsRoom).union([.holdsBudget, .hasRoom]) }
 
     /// The request that it has asked room for has run. Returns whether it still waited.
     mutating func useRoom() -> Bool {
-        flags.remove(.hasRoom)
+        flags.subtract([.hasRoom, .repeatsRead])
         return flags.remove(.awaitsRoom) != nil
     }
 

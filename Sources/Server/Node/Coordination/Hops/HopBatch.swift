@@ -291,6 +291,12 @@ extension HopBatch.Body {
         use(.pins).pins.add(values, request: request)
     }
 
+    /// Those of the reply that is being written.
+    mutating func takeBackPins() -> [PinnedValue] {
+        let request = Int(answeredCount)
+        return hasPins ? use(.pins).pins.remove(request: request) : []
+    }
+
     /// The pinned values of all replies, for a buffer that has those from `start` on.
     func pinnedValues(from start: Int) -> [PinnedValue] {
         var all: [PinnedValue] = []

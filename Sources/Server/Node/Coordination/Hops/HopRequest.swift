@@ -25,6 +25,7 @@ struct HopRequest: Sendable {
     /// A redirect names the port of the transport that the cluster bus does not use.
     var usesOtherPort = false
     /// It has not run, and its reply says why. Of a share, that is the reply to the whole request.
+    /// The share of a trial that has found no room is refused with an empty reply.
     var isRefused = false
     /// The owner decides when it runs whether there is memory for it.
     var needsMemory = false

@@ -65,6 +65,10 @@ struct Wave: ~Copyable {
     /// Requests that have no reply yet.
     private(set) var awaited = 0
     private(set) var hasWrites = false
+    /// What its answers count in the budget for bytes in flight.
+    var flightBytes = 0
+
+    @inline(__always) var answerBytes: Int { bytes.count }
 
     // MARK: Dividing
 

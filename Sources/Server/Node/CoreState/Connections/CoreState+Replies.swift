@@ -131,7 +131,7 @@ extension CoreState {
     private mutating func countLargeOutput(_ index: ConnectionIndex) {
         let bytes = clients.connections[index].outputBytes
         guard bytes >= FlightBudget.allowance else { return }
-        clients.flightLooks.replyBytes = bytes
+        clients.flight.noteReply(byteCount: bytes)
         clients.countFlight(index)
         lookAtRoom()
         if clients.flightLooks.isShort { clients.connections[index].noteReply(isLarge: true) }

@@ -1,6 +1,7 @@
 import Buffers
 import Commands
 import Hooks
+import MemoryBudget
 
 // A wave on its origin.
 //
@@ -210,7 +211,9 @@ extension CoreState {
             reply.buffer.removeAll()
             reply.buffer.append(ReplyCharge.placeholder)
         }
-        if pinned.isEmpty {
+        if reply.buffer.isEmpty {
+            repeatLater(request, of: wave)
+        } else if pinned.isEmpty {
             fulfil(client, ticket: ticket, with: reply.buffer.bytes)
         } else {
             fulfil(client, ticket: ticket, with: reply.buffer.bytes, pinned: pinned, isSingleRead: false)
@@ -236,8 +239,17 @@ extension CoreState {
         swap(&copies, &ordering.waves[wave].copies)
     }
 
+    /// A wave keeps all its answers until the slowest core has given its own.
+    @inline(never)
+    private mutating func countInFlight(wave: Int32) {
+        let isKept = clients.flight.isOn && ordering.waves[wave].awaited > 0
+        let bytes = isKept ? ordering.waves[wave].answerBytes : 0
+        base.node.memory.flight.addReplies(bytes - exchange(&ordering.waves[wave].flightBytes, with: bytes))
+    }
+
     /// Frees a wave for reuse if all of its requests have their replies.
     mutating func recycleIfAnswered(wave: Int32) {
+        if ordering.waves[wave].answerBytes >= FlightBudget.allowance { countInFlight(wave: wave) }
         guard ordering.waves[wave].awaited == 0 else { return }
         if ordering.waves[wave].hasWrites { base.node.multiWrites.end(on: base.id) }
         let unused = ordering.waves.recycle(wave)
