@@ -118,6 +118,24 @@ def test_readers_of_values_that_cannot_be_pinned_wait_for_room(start, kind, tag,
     run_crowd(node, node.address, plans, chance, is_burst=True)
 
 
+@pytest.mark.parametrize("events", ["", "Em"])
+def test_a_burst_of_multi_gets_counts_and_announces_each_miss_once(start, events):
+    node = filled(start, 1, **{"notify-keyspace-events": events})
+    items = {b"%d" % number: bytes(400) for number in range(2500)}
+    many = crowds.Exchange(encode("MGET", *items, "absent"), (b"*2501\r\n" + encode(*items.values())[7:] + b"$-1\r\n",))
+    with node.connect() as client:
+        client.pipeline([*[("SET", *item) for item in items.items()], ("CONFIG", "RESETSTAT")])
+        client.ask("SUBSCRIBE", "__keyevent@0__:keymiss")
+        members = [crowds.Member(node.address, [many], MIB, None) for _ in range(CLIENTS)]
+        crowds.ask_at_once(members)
+        wait_for(lambda: (info := node.info())["buffer_waiters"] != "0" or int(info["keyspace_misses"]) >= CLIENTS)
+        crowds.run(members)
+        client.send(encode("PING"))
+        assert client.read_until(encode("pong", "")).count(b"absent") == CLIENTS * bool(events)
+    info = node.info()
+    assert (int(info["keyspace_hits"]), int(info["keyspace_misses"])) == (CLIENTS * len(items), CLIENTS)
+
+
 def test_stalled_uploads_are_closed_and_hold_up_nobody(start, cores):
     node = filled(start, cores)
     with ExitStack() as stack:

@@ -107,10 +107,10 @@ import Memory
     /// Hash fields whose time was over and that were removed.
     package internal(set) var expiredFields: UInt64 = 0
     package var itemCounts = ItemCounts()
-    /// What a read that finds its key counts. It is set back if the read has to run again.
-    package var hitCounts: (keys: UInt64, items: ItemCounts) {
-        get { (hits, itemCounts) }
-        set { (hits, itemCounts) = newValue }
+    /// What a read counts. It is set back if the read has to run again.
+    package var hitCounts: (hits: UInt64, misses: UInt64, items: ItemCounts) {
+        get { (hits, misses, itemCounts) }
+        set { (hits, misses, itemCounts) = newValue }
     }
     var cachedCounts = CachedCounts()
 

@@ -110,7 +110,8 @@ extension CoreState {
         let isAlone = clients.flightLooks.isAtLastRequest && clients.connections[index].order.isEmpty
         guard mayNeedTrial(request, isAlone: isAlone), flags.isDisjoint(with: .withoutTrials),
             !lending.isHolding, !base.isStopping, !base.node.renames.hidden.contains(call.command),
-            let division = division(forTrial: call, profile)
+            let division = division(forTrial: call, profile),
+            clients.flightLooks.isShort || division != .whole(core: base.id.index)
         else { return nil }
         if let waiting = waitForReplies(index) { return waiting }
         clients.connections[index].noteReply(isLarge: false)
@@ -131,10 +132,12 @@ extension CoreState {
         return .stopAfter
     }
 
-    /// Nil for a read that cannot be a trial: it needs locks or every shard, or its slot is moving.
+    /// Nil for a read that cannot be a trial: it needs locks or every shard, its slot is moving, or it would announce its misses twice.
     private func division(forTrial call: borrowing Call, _ profile: CommandProfile) -> Division? {
         if cluster.isOn, case .checkedCore = cluster.target { return nil }
-        if call.command == .mget { return base.division(of: call, profile) }
+        if call.command == .mget {
+            return base.tuning.keyEvents.contains(.miss) ? nil : base.division(of: call, profile)
+        }
         guard case .firstKey = profile.route, profile.keys.first == 1 else { return nil }
         guard cluster.isOn else { return .whole(core: base.owner(of: call.arguments[1]).index) }
         return if case .core(let serving) = cluster.target { .whole(core: serving.index) } else { nil }
