@@ -112,6 +112,7 @@ import Testing
             (1_440_000_000, nil), (1_440_000_022, nil),
             (1_440_000_030, "a request waits for room to arrive in"),
             (1_440_000_147, nil), (1_440_000_228, "a read waits for room for its reply"),
+            (1_440_002_312, "a read across cores runs again for lack of room"),
         ] as [(UInt64, String?)])
     func withASmallBudget(seed: UInt64, situation: String?) {
         var scenario = Scenario(seed: seed)
