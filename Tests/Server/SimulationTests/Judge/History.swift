@@ -149,10 +149,11 @@ final class History {
         guard operation.template.isChecked || operation.template.writes else { return }
         if case .command = request.form, operation.ranAt != .max, !operation.template.writes,
             CommandTable.profile(of: operation.template.command).route == .firstKey
+                || operation.template.command == .mget && hasRun(request, on: keys, of: core)
         {
             // Its first reply has found no room.
             (operation.ranAt, request.ranAt, operation.time) = (.max, .max, nil)
-            for key in keys { accesses[key].removeAll { $0.request === request } }
+            for key in operation.keys { accesses[key].removeAll { $0.request === request } }
         }
         if operation.ranAt == .max { turnOfLastStart = scheduler.turns }
         operation.ranAt = min(operation.ranAt, nextEvent())
@@ -178,6 +179,10 @@ final class History {
             if access.isFromCopy { access.seesUpTo = turnEnds[space.keys[key].core] ?? 0 }
             accesses[key].append(access)
         }
+    }
+
+    private func hasRun(_ request: Request, on keys: [Int], of core: Int) -> Bool {
+        keys.contains { space.keys[$0].core == core && accesses[$0].contains { $0.request === request } }
     }
 
     func noteRemoval(of name: [UInt8], in database: Int, deadline: UnixMillis?) {
